@@ -2,9 +2,8 @@
 
 GO ?= go
 BIN := bin/brokerlab
-# The Go that builds releases and the image: the newest patch release of the Go in go.mod. The go command downloads it.
-# RELEASE_GO=local takes the installed one.
-RELEASE_GO ?= go1.26.12
+# Releases and the image are built with the Go that runs the tests, unless RELEASE_GO names another, as GOTOOLCHAIN does.
+RELEASE_TOOLCHAIN = $(if $(RELEASE_GO),GOTOOLCHAIN=$(RELEASE_GO))
 PREFIX ?= /usr/local
 # Where Apache Kafka is that tests and benchmarks compare with: see make kafka.
 export BROKERLAB_KAFKA_DIR ?= $(CURDIR)/build/kafka
@@ -48,7 +47,7 @@ deps: ## install the Debian or Ubuntu packages that the tests need, including Ja
 	@scripts/deps.sh
 
 kafka: build ## download Apache Kafka with Maven, into build/kafka
-	@$(BIN) kafka fetch --dir "$(BROKERLAB_KAFKA_DIR)" 4.4.0 4.3.0 || scripts/not-run.sh "tests that need Apache Kafka (make kafka failed)"
+	@$(BIN) kafka fetch --dir "$(BROKERLAB_KAFKA_DIR)" 4.4.0 4.3.0 || scripts/not-run.sh "tests that need Apache Kafka (make kafka needs Java, Maven and Maven Central)"
 
 kafka-3: build ## download the Apache Kafka 3.x releases that the long tests need, into build/kafka
 	@$(BIN) kafka fetch --dir "$(BROKERLAB_KAFKA_DIR)" 3.9.1 3.8.1 3.7.2 || scripts/not-run.sh "tests that need Apache Kafka 3.x (make kafka-3 failed)"
@@ -70,11 +69,9 @@ install: build ## copy the binary to PREFIX/bin (default /usr/local/bin), with s
 		scripts/as-root.sh install -D -m 755 $(BIN) "$(DESTDIR)$(PREFIX)/bin/brokerlab"
 	@echo "installed $(DESTDIR)$(PREFIX)/bin/brokerlab"
 
-demo: ## show connection listing, CIDR ACLs, max.ssl.connections and config push in about a minute (root)
-	@scripts/deps.sh go
-	@scripts/as-root.sh
-	@$(MAKE) --no-print-directory build
-	@scripts/as-root.sh scripts/demo.sh $(BIN)
+demo: build ## show connection listing, CIDR ACLs, max.ssl.connections and config push in about a minute; without root, a part of that
+	@$(FEWER_GCS) $(GO) build -o build/demo ./internal/dev/demo
+	@scripts/as-root.sh --if-possible scripts/demo.sh $(BIN) build/demo
 
 # Only downloads run beside another part, and test parts run one after another. CI runs both targets.
 test: ## all unit tests, and a real run of each of the three jobs; ends with the counts of passed, failed and skipped tests
@@ -145,7 +142,7 @@ compat-baseline: ## at a release: write the baseline in compat/ from this tree
 	@scripts/compat.sh renew
 
 compile: build ## compile all tests, and run none
-	@scripts/tool.sh gotestsum >/dev/null
+	@scripts/tool.sh gotestsum >/dev/null || scripts/not-run.sh "gotestsum, which only formats the output (its download or build failed)"
 	@$(COMPILE) ./... >/dev/null
 
 unit: build ## all unit tests; those that need root run when root runs them
@@ -161,7 +158,7 @@ root: build ## the unit tests that need root, if make unit ran without it
 		scripts/gotest.sh $(SIDE_BY_SIDE) -count=1 -- $$(scripts/packages.sh root)
 
 jobs: build ## a real run of each job: the suites acl, limits, connbench and reproduce, the README and three incidents (root)
-	@scripts/as-root.sh --or-skip "make jobs (suites)" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" BROKERLAB_WAIT=no \
+	@scripts/as-root.sh --if-possible env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" BROKERLAB_WAIT=no \
 		scripts/gotest.sh $(SIDE_BY_SIDE) -count=1 -timeout 20m -- $$(scripts/packages.sh jobs)
 	@scripts/as-root.sh --or-skip "make jobs (README and incidents)" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
 		scripts/gotest.sh $(SERIAL) -run '$(JOB_TESTS)' -- ./e2e ./e2e/incidents
@@ -210,11 +207,11 @@ package: build ## package bin/brokerlab for this machine, in dist/; FORMATS=deb 
 
 image: ## build a container image with podman or Docker, and pull no image; IMAGE=localhost/brokerlab:latest names it
 	@scripts/deps.sh go
-	GOTOOLCHAIN=$(RELEASE_GO) GOOS=linux CGO_ENABLED=0 $(FEWER_GCS) $(GO) build -trimpath -o build/image/brokerlab ./cmd/brokerlab
+	$(RELEASE_TOOLCHAIN) GOOS=linux CGO_ENABLED=0 $(FEWER_GCS) $(GO) build -trimpath -o build/image/brokerlab ./cmd/brokerlab
 	@scripts/image.sh build/image/brokerlab "$(or $(IMAGE),localhost/brokerlab:latest)"
 
 release: build ## write binaries, archives, .deb and .rpm files for Linux and macOS, amd64 and arm64, to dist/; PLATFORMS=linux/amd64 selects
-	@GOTOOLCHAIN=$(RELEASE_GO) scripts/release.sh dist $(PLATFORMS)
+	@$(RELEASE_TOOLCHAIN) scripts/release.sh dist $(PLATFORMS)
 
 clean: ## remove what was built
 	rm -rf bin build dist reports

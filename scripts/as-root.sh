@@ -2,6 +2,7 @@
 # Runs a command as root, through sudo if necessary. sudo asks for a password only on a terminal.
 # usage: as-root.sh [COMMAND [ARG …]]            exits 2 if root is not available
 #        as-root.sh --or-skip NAME COMMAND …     reports NAME as not run instead
+#        as-root.sh --if-possible COMMAND …      runs it as this user instead
 #        as-root.sh --check                      exits 0 if root is available
 #        as-root.sh --keep                       keeps sudo's password valid until the calling process ends
 set -euo pipefail
@@ -21,6 +22,10 @@ case "${1:-}" in
 --keep)
 	while [ "$(id -u)" != 0 ] && sleep 30 && kill -0 $PPID && sudo -n true; do :; done
 	exit 0
+	;;
+--if-possible)
+	shift
+	available || exec "$@"
 	;;
 --or-skip)
 	available || exec "$(dirname "$0")/not-run.sh" "$2 ($why)"

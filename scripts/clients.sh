@@ -29,7 +29,7 @@ install() {
 	rm -rf "$folder"
 	# npm's reason is somewhere in the middle, pip's and the others' in the last line.
 	{ grep -m 1 -E 'Error: |^.ERROR' "$log" || tail -n 1 "$log"; } | cut -c 1-200 >"$folder.why"
-	scripts/not-run.sh "tests of $name (not installed: $(cat "$folder.why"))"
+	scripts/not-run.sh "tests of $name (make client-libraries failed: $(cat "$folder.why"))"
 }
 
 python_clients() {
@@ -54,7 +54,13 @@ node_clients() {
 	rm -rf "$work"
 }
 
-# Maven gets a repository of its own, because make kafka may be writing to the user's.
-install "$into/jars" "$programs/jars.xml" "Kafka Streams, Connect and MirrorMaker" mvn -B -C -U -q -f "$programs/jars.xml" -Dmaven.repo.local="$PWD/$into/jars/m2" dependency:copy
+java_clients() {
+	command -v mvn >/dev/null || { echo "Maven is not installed"; return 1; }
+	command -v "${JAVA_HOME:+$JAVA_HOME/bin/}java" >/dev/null || { echo "Java is not installed"; return 1; }
+	# Maven gets a repository of its own, because make kafka may be writing to the user's.
+	mvn -B -C -U -q -f "$programs/jars.xml" -Dmaven.repo.local="$PWD/$into/jars/m2" dependency:copy
+}
+
+install "$into/jars" "$programs/jars.xml" "Kafka Streams, Connect and MirrorMaker" java_clients
 install "$into/venv" "$programs/requirements.txt" "Python clients" python_clients
 install "$into/node_modules" "$programs/kafkajs/package-lock.json" "kafkajs" node_clients

@@ -5,13 +5,13 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 go=${GO:-go}
 module=$("$go" list -m)
-apidiff=$(scripts/tool.sh apidiff)
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 commands() { "$go" test ./cmd/brokerlab/internal/command -count=1 -run '^TestCommandsAndFlagsOfTheLastRelease' "$@"; }
 exposed() { "$go" test ./internal/dev/exposed -count=1 -run '^TestExposedTypesOfTheLastRelease' "$@"; }
 
 if [ "${1:-}" = renew ]; then
+	apidiff=$(scripts/tool.sh apidiff)
 	GOFLAGS="$("$go" env GOFLAGS) -trimpath" "$apidiff" -m -w "$tmp/api.zip" "$module"
 	# apidiff writes internal packages too, and never compares them.
 	python3 - "$tmp/api.zip" compat/api.zip <<-'END'
@@ -29,6 +29,10 @@ fi
 
 commands
 exposed
+if ! apidiff=$(scripts/tool.sh apidiff); then
+	scripts/not-run.sh "comparison of the Go API with the last release (needs a download of apidiff)"
+	exit
+fi
 # apidiff exits 0 whatever it finds, and names each internal package on stderr.
 "$apidiff" -m -incompatible compat/api.zip "$module" >"$tmp/changes" 2>"$tmp/log" || { grep -v '^Ignoring internal' "$tmp/log" >&2; exit 1; }
 sed -i 's/^- //' "$tmp/changes"

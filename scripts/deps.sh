@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks Go, then installs the Debian or Ubuntu packages that the tests need and the machine lacks.
-# usage: deps.sh          for make test
+# usage: deps.sh          for make test; what it cannot install is named, and is a failure only with CI=true
 #        deps.sh go       only checks Go
 #        deps.sh long     also installs or names all that make test-long needs, and exits 2 if something is missing
 #        deps.sh long-packages     only installs the packages of the long tier
@@ -68,6 +68,7 @@ missing=()
 want() { command -v "$1" >/dev/null || [ -x "/usr/sbin/$1" ] || missing+=("${@:2}"); }
 want kcat kcat
 want jq jq
+want git git
 want gcc gcc libc6-dev # go test -race
 want curl curl
 want openssl openssl
@@ -83,7 +84,6 @@ command -v chromium-browser >/dev/null || command -v google-chrome >/dev/null ||
 python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3 python3-venv)
 has_jdk17 || missing+=(JDK)
 if [ "${1:-}" = long-packages ]; then
-	want git git
 	want podman podman runc # runs the image
 	want dpkg-deb dpkg
 	want mount mount
@@ -93,17 +93,26 @@ fi
 [ "${BROKERLAB_DEPS_GO:-}" != 1 ] || want go golang-go
 [ ${#missing[@]} -gt 0 ] || exit 0
 
+tier=${1:-}
+# leave_out TEXT ends this script. Only the long tier and the Vagrantfile insist on every package.
+leave_out() {
+	[ -n "$tier${BROKERLAB_DEPS_GO:-}" ] || exec scripts/not-run.sh "tests that need $1"
+	echo "deps: the tests need $1" >&2
+	exit 2
+}
+names=${missing[*]/JDK/a JDK 17 or later}
+
 sudo=()
 [ "$(id -u)" = 0 ] || sudo=(sudo)
 if ! command -v apt-get >/dev/null || ! scripts/as-root.sh --check; then
-	echo "deps: install these packages (apt-get or root is not available here): ${missing[*]/JDK/a JDK 17 or later}" >&2
-	exit 2
+	leave_out "these Debian packages (install them yourself: apt-get or root is not available): $names"
 fi
-"${sudo[@]}" apt-get update -qq
+"${sudo[@]}" apt-get update -qq || true # the packages may be in the sources that did respond
 jdk=default-jdk-headless
 if [[ $(apt-cache policy openjdk-17-jdk-headless) =~ Candidate:\ [0-9] ]]; then jdk=openjdk-17-jdk-headless; fi # the default may be 11
 missing=("${missing[@]/JDK/$jdk}")
 [[ $(apt-cache policy chromium) =~ Candidate:\ [0-9] ]] || missing=("${missing[@]/#chromium/chromium-browser}") # Ubuntu's name
 echo "deps: installing ${missing[*]}"
-"${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
-has_jdk17 || { echo "deps: Apache Kafka needs a JDK 17 or later first in PATH, but found: $(javac -version 2>&1)" >&2; exit 2; }
+"${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null ||
+	leave_out "these packages (apt-get failed; make deps tries again): $names"
+has_jdk17 || leave_out "a JDK 17 or later first in PATH (found: $(javac -version 2>&1))"

@@ -6,7 +6,11 @@ set -euo pipefail
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 
-go mod tidy -diff || { echo "fresh: go.mod or go.sum is stale: run go mod tidy" >&2; exit 1; }
+# go mod tidy also downloads what the tests of dependencies import. If that fails, it prints no difference.
+if ! go mod tidy -diff | tee "$tmp/tidy"; then
+	[ ! -s "$tmp/tidy" ] || { echo "fresh: go.mod or go.sum is stale: run go mod tidy" >&2; exit 1; }
+	scripts/not-run.sh "the check of go.mod (go mod tidy failed; it needs the Go module proxy)"
+fi
 go -C broker/protocol run ./internal/methodgen -check
 scripts/docs.sh "$tmp/docs"
 for made in "$tmp"/docs/*; do

@@ -15,11 +15,14 @@ func NeedKcat(t *testing.T) {
 	}
 }
 
-// NeedRoot skips t unless the tests run as root.
+// NeedRoot skips t unless the tests run as the host's root, with its capabilities, on a kernel that can build labs.
 func NeedRoot(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: it makes network namespaces")
+	}
+	if lack := rootLacks(); lack != "" {
+		t.Skip("missing dependency:", lack)
 	}
 }
 

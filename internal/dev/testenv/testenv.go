@@ -4,9 +4,20 @@ package testenv
 
 import (
 	"os"
+	"os/exec"
 	"syscall"
 	"testing"
 )
+
+// NeedPrograms skips tb unless all the programs are in PATH.
+func NeedPrograms(tb testing.TB, programs ...string) {
+	tb.Helper()
+	for _, program := range programs {
+		if _, err := exec.LookPath(program); err != nil {
+			tb.Skip("missing dependency: " + program)
+		}
+	}
+}
 
 // Long skips tb unless BROKERLAB_LONG=1, which make test-long sets. The reason says what makes the test slow.
 func Long(tb testing.TB, reason string) {

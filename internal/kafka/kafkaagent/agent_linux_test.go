@@ -32,7 +32,7 @@ func wantNoFiles(t *testing.T, a *Agent) {
 func TestConcurrentCallersLoadTheAgentOnce(t *testing.T) {
 	for _, tool := range []string{"jattach", "jcmd"} {
 		t.Run(tool, func(t *testing.T) {
-			need(t, tool)
+			testenv.NeedPrograms(t, tool)
 			e := startLookalike(t)
 			var callers sync.WaitGroup
 			for range 8 {
@@ -76,7 +76,7 @@ func TestTheJcmdOfAnotherUsersJVMRunsAsThatUser(t *testing.T) {
 // systemd's PrivateTmp gives a service a mount namespace, but no PID namespace.
 func TestAJVMWithAPrivateTmpNeedsJattach(t *testing.T) {
 	testenv.NeedRoot(t)
-	need(t, "jattach", "unshare")
+	testenv.NeedPrograms(t, "jattach", "unshare")
 	const script = `set -e; mount --bind "$0" /mnt; mount -t tmpfs none /tmp; cd /tmp; exec java -Xmx32m -cp /mnt Echo kafka`
 	echoJVM(t)
 	e := startEcho(t, exec.Command("unshare", "--mount", "sh", "-c", script, shared))

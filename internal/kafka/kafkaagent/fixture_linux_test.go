@@ -101,7 +101,7 @@ func startKafka(t *testing.T, k kafka) *kafka {
 	testenv.Long(t, "starts Apache Kafka")
 	k.version = cmp.Or(k.version, "4.4.0")
 	k.java = cmp.Or(k.java, "java")
-	need(t, k.java, "javac")
+	testenv.NeedPrograms(t, k.java, "javac")
 	libs := must(filepath.Abs(filepath.Join(kafkaDir(), k.version, "libs")))
 	if _, err := os.Stat(libs); err != nil {
 		t.Skip("missing dependency: Apache Kafka " + k.version)

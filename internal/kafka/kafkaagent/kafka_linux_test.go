@@ -164,7 +164,7 @@ func TestKafkaOfAnotherUserInItsOwnNamespacesIsListed(t *testing.T) {
 	testenv.NeedRoot(t)
 	for _, tool := range []string{"jattach", "jcmd"} {
 		t.Run(tool, func(t *testing.T) {
-			need(t, tool, "unshare", "nsenter", "setpriv", "ip", "bash")
+			testenv.NeedPrograms(t, tool, "unshare", "nsenter", "setpriv", "ip", "bash")
 			k := startKafka(t, kafka{isolated: true})
 			a := connect(t, k.pid, Options{Attach: true, Tool: tool})
 			if p := a.process; p.uid != nobody || p.innerPID != "1" || p.sharesWithSelf("ns/mnt") || p.sharesWithSelf("ns/net") {
@@ -241,7 +241,7 @@ func hold(t *testing.T, k *kafka, a *Agent, n int) (clients []netip.AddrPort) {
 }
 
 func TestAThousandListingsDoNotGrowTheJVM(t *testing.T) {
-	need(t, "jcmd")
+	testenv.NeedPrograms(t, "jcmd")
 	// Without these options the JVM itself starts and ends threads, and keeps dead objects in a full collection.
 	k := startKafka(t, kafka{options: []string{
 		"-XX:-UseDynamicNumberOfGCThreads", "-XX:-UseDynamicNumberOfCompilerThreads", "-XX:MarkSweepDeadRatio=0",

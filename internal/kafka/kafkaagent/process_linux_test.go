@@ -50,15 +50,6 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func need(t *testing.T, programs ...string) {
-	t.Helper()
-	for _, program := range programs {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip("missing dependency: " + program)
-		}
-	}
-}
-
 func run(t *testing.T, command ...string) string {
 	t.Helper()
 	out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
@@ -112,7 +103,7 @@ var compileEcho = sync.OnceValues(func() ([]byte, error) {
 // echoJVM is the command of a JVM that is not Kafka.
 func echoJVM(t *testing.T, options ...string) *exec.Cmd {
 	t.Helper()
-	need(t, "java", "javac")
+	testenv.NeedPrograms(t, "java", "javac")
 	if out, err := compileEcho(); err != nil {
 		t.Fatalf("javac: %v\n%s", err, out)
 	}

@@ -112,7 +112,7 @@ func TestJavaBefore11IsRefusedByItsVersion(t *testing.T) {
 func startContainer(t *testing.T, tmpOptions string, userNamespace bool) *echo {
 	t.Helper()
 	testenv.NeedRoot(t)
-	need(t, "setpriv")
+	testenv.NeedPrograms(t, "setpriv")
 	echoJVM(t)
 	const script = `set -e; mount --bind "$0" /mnt; mount -t tmpfs -o "$1" none /tmp; mount -t proc none /proc; mount -o remount,bind,ro /mnt; cd /mnt
 		exec setpriv --reuid 1000 --regid 1000 --clear-groups java -Xmx32m -XX:-UsePerfData -XX:TieredStopAtLevel=1 Echo kafka`
@@ -129,7 +129,7 @@ func startContainer(t *testing.T, tmpOptions string, userNamespace bool) *echo {
 }
 
 func TestAContainerWithAUserNamespaceIsListed(t *testing.T) {
-	need(t, "jattach")
+	testenv.NeedPrograms(t, "jattach")
 	e := startContainer(t, "mode=1777", true)
 	wantRefusal(t, e.pid, Options{Attach: true, Tool: "jcmd"}, NoTool)
 	wantListError(t, connect(t, e.pid, Options{Attach: true}), ErrUnsupported)
@@ -137,7 +137,7 @@ func TestAContainerWithAUserNamespaceIsListed(t *testing.T) {
 }
 
 func TestJcmdLeavesOnlyTheAttachSocketInAContainer(t *testing.T) {
-	need(t, "jcmd")
+	testenv.NeedPrograms(t, "jcmd")
 	e := startContainer(t, "mode=1777", false)
 	wantListError(t, connect(t, e.pid, Options{Attach: true, Tool: "jcmd"}), ErrUnsupported)
 	if files := must(os.ReadDir(fmt.Sprintf("/proc/%d/root/tmp", e.pid))); len(files) != 1 || files[0].Name() != ".java_pid1" {

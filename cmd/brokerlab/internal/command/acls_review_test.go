@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 const (
@@ -293,6 +295,7 @@ func TestImportRefusesACLsThatTheFilesMayNotApply(t *testing.T) {
 
 func TestBaseComparesTheWorkTreeWithARevision(t *testing.T) {
 	t.Parallel()
+	testenv.NeedPrograms(t, "git")
 	const hostName = grantAnn + "OLD --allow-host example.com\n"
 	root := t.TempDir()
 	files := repository{"finding.sh": hostName, "unread.sh": fromFile, ".gitignore": "out\n", "compose.yaml": composeBroker}
