@@ -46,7 +46,7 @@ func probe() int {
 		}
 	}
 	if err := netlab.Privileges(); err != nil {
-		fmt.Fprintln(os.Stdout, textfmt.Wrap(err.Error(), "No lab can be built here: ", "  ", textfmt.HelpWidth))
+		fmt.Fprintln(os.Stdout, textfmt.Fold("No lab can be built here: "+err.Error(), textfmt.HelpWidth))
 	}
 	return 0
 }
