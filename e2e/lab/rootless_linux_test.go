@@ -248,3 +248,13 @@ func TestWithoutRootAForbiddenUserNamespaceIsNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestWithoutRootTheOwnerOfAHealthyLabLogsNoWarning(t *testing.T) {
+	t.Parallel()
+	u := newOrdinaryUser(t)
+	u.writeScenario(t, pollersHead+"  - {exec: {in: dc, cmd: 'cp /run/brokerlab/*/owner.log .'}}\n")
+	u.shell(t, 0, "brokerlab run s.yaml")
+	if log := harness.ReadFile(t, filepath.Join(u.home, "owner.log")); strings.Contains(log, "level=WARN") {
+		t.Errorf("owner.log = %q, want no warning", log)
+	}
+}
