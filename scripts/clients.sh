@@ -28,7 +28,7 @@ install() {
 	fi
 	rm -rf "$folder"
 	# npm's reason is somewhere in the middle, pip's and the others' in the last line.
-	{ grep -m 1 -E 'Error: |^.ERROR' "$log" || tail -n 1 "$log"; } | cut -c 1-200 >"$folder.why"
+	{ grep -m 1 -E 'Error: |^.ERROR|^npm (error|ERR!) .*reason' "$log" || tail -n 1 "$log"; } | cut -c 1-200 >"$folder.why"
 	scripts/not-run.sh "tests of $name (make client-libraries failed: $(cat "$folder.why"))"
 }
 
