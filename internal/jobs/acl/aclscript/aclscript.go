@@ -43,6 +43,7 @@ type Script struct {
 	Assumed  []string // the variables that are assumed not to be set when the script starts
 	Unread   []Note   // each place where ACLs may be missing: the reasons for Partial
 	Others   []Call   // every other simple command that may run, in order
+	Uncalled []Note   // the code of each function that the script never calls; it may contain passwords
 	// BeforeChecks is how many Commands run before the first check that is assumed to pass. If a check fails, bash stops with an
 	// error, and later Commands do not run.
 	BeforeChecks int

@@ -8,6 +8,7 @@ func (s *shell) checkUnreached(file *syntax.File, p *process) {
 	for node := range syntax.Preorder(file) {
 		if function, ok := node.(*syntax.FuncDecl); ok && !s.reached[function.Body] && function.End().After(uncalledEnd) {
 			uncalledEnd = function.End()
+			s.report.Uncalled = append(s.report.Uncalled, Note{Line: s.lineOf(function), Text: show(written(function))})
 		}
 		stmt, ok := node.(*syntax.Stmt)
 		if !ok || s.reached[stmt] || !looksLikeACLCommand(stmt) {

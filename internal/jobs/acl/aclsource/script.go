@@ -56,7 +56,9 @@ func (r *reader) readScript(in *input) error {
 			r.checkMountedCode(in, run)
 		}
 		r.judgeCalls(in, run)
+		r.judgeUncalled(in, run)
 	}
+	r.checkUnusedACLs(in, runs)
 	in.judgeAssignments()
 	return nil
 }

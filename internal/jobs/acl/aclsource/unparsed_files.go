@@ -44,14 +44,19 @@ func (r *reader) judge(in *input) string {
 		return r.judgeSpecial(in)
 	}
 	if line := in.aclLine(); line > 0 {
-		const advice = "if they are applied, use the rendered files or the output of kafka-acls.sh --list"
-		r.addGap(in, gap{message: in.place(in.linesAbove+line) + ": the ACLs here are not read: " + advice})
+		r.addUnreadACLs(in, line)
 	}
 	why := r.judgeByKind(in)
 	if in.hidden {
 		return "in a hidden directory"
 	}
 	return why
+}
+
+// addUnreadACLs makes a gap of the ACLs on a line of a text.
+func (r *reader) addUnreadACLs(in *input, line int) {
+	const advice = "if they are applied, use the rendered files or the output of kafka-acls.sh --list"
+	r.addGap(in, gap{message: in.place(in.linesAbove+line) + ": the ACLs here are not read: " + advice})
 }
 
 // aclLine returns a line with ACLs of a text that is not parsed, or 0.

@@ -11,8 +11,10 @@ const AccessKeys = `super[._]?users|authorizer[._]?class|allow[._]?everyone|ssl[
 
 // These patterns are for one line in lower case.
 var (
-	aclCommand = regexp.MustCompile(`--(allow|deny)-principal|kafka-acls.*--(add|remove)\b|\bacls? (create|delete)\b|\brole-?binding (create|delete)\b`)
-	aclData    = regexp.MustCompile(`(?m)\bkind["']?: *["']?kafkauser\b|acls for (resource|principal)|\(principal=|kafka_acls?("|:\s*$| +\w+ *\{)|confluent_role_binding` +
+	userKind      = regexp.MustCompile(`\bkind["']?: *["']?kafkauser\b`)
+	authorizerKey = regexp.MustCompile(`authorizer[._]?class`)
+	aclCommand    = regexp.MustCompile(`--(allow|deny)-principal|kafka-acls.*--(add|remove)\b|\bacls? (create|delete)\b|\brole-?binding (create|delete)\b`)
+	aclData       = regexp.MustCompile(`(?m)` + userKind.String() + `|acls for (resource|principal)|\(principal=|kafka_acls?("|:\s*$| +\w+ *\{)|confluent_role_binding` +
 		`|^[\s"-]*acls"?:|^[\s"-]*principal"?: *"?\w+:`)
 	aclTool = regexp.MustCompile(`(?m)kafka-acls(\.sh|\.bat)?["']? +[-$"\\]|[=/]kafka-acls(\.sh)?["')]*$`)
 	aclCall = regexp.MustCompile(`(create|delete|add|remove|new)_?acls?(\b|_|async|request)|aclbinding|accesscontrolentry|kafka[._]?acl *\(` +
@@ -76,6 +78,12 @@ func HasACLs(text []byte) bool { return lineOf(string(text), aclData, aclCommand
 
 // ACLLine returns a line that has an ACL, or a command or a call that changes one. It is 0 if there is none.
 func ACLLine(text string) int { return lineOf(text, aclCommand, aclData) }
+
+// KafkaUserLine returns a line that has the kind of a KafkaUser resource, or 0.
+func KafkaUserLine(text string) int { return lineOf(text, userKind) }
+
+// AuthorizerLine returns a line that names a broker's setting for its authorizer, or 0.
+func AuthorizerLine(text string) int { return lineOf(text, authorizerKey) }
 
 // ACLCallLine is [ACLLine] for source code.
 func ACLCallLine(text string) int { return lineOf(text, aclCommand, aclCall) }

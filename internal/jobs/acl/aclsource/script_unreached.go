@@ -1,0 +1,36 @@
+package aclsource
+
+import (
+	"slices"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
+)
+
+// This file judges the text that a script does not use itself. A script that sources it, or reads its output, may.
+
+// judgeUncalled covers the functions about access that a script never calls.
+func (r *reader) judgeUncalled(in *input, run scriptRun) {
+	for _, function := range run.Uncalled {
+		weight := Minor
+		switch text := function.Text; {
+		case filekind.ACLLine(text) > 0, filekind.PostsACLs(text), filekind.MentionsSettings(text), kafkaResource.MatchString(text):
+			weight = Uncompared
+		case filekind.ChangesAccess(text), r.usesBearingFile(in, text):
+		default:
+			continue
+		}
+		in.bears = true
+		in.addPassage(function.Line, weight, "a function that another script may call", function.Text)
+	}
+}
+
+// checkUnusedACLs makes a gap of ACLs in a script that led to neither a command nor a gap.
+func (r *reader) checkUnusedACLs(in *input, runs []scriptRun) {
+	findLine := filekind.ACLLine
+	if slices.ContainsFunc(runs, func(run scriptRun) bool { return len(run.Commands) > 0 }) {
+		findLine = filekind.KafkaUserLine // package aclscript has accounted for all kafka-acls commands
+	}
+	if line := findLine(string(in.text)); line > 0 && !in.opaque {
+		r.addUnreadACLs(in, line)
+	}
+}
