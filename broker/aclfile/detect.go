@@ -17,6 +17,9 @@ var (
 	yamlListField   = regexp.MustCompile(`(?mi)(^[ -]*|[{,] *)["']?(resource|pattern)[_ -]?type["']? *:`)
 )
 
+// maxHeadBytes is how much of a file the slower tests of its format read.
+const maxHeadBytes = 1 << 20
+
 // Detect guesses a file's format from its content or, failing that, from the extension of its name. The head parameter
 // may hold only the first few kilobytes of the file. The result is just the format to try: [Load] still rejects a file
 // that turns out not to be in it. Detect returns an error for Terraform source files, and if it recognizes no format.
@@ -25,7 +28,7 @@ func Detect(name string, head []byte) (Format, error) {
 	content := bytes.TrimPrefix(head, []byte(bom))
 	format := detectFromContent(bytes.TrimSpace(content))
 	isSourceByName := extension == ".tf" && format != Terraform
-	isUnrecognizedSource := format == "" && (extension == ".tfvars" || terraformSource.Match(head))
+	isUnrecognizedSource := format == "" && (extension == ".tfvars" || terraformSource.Match(head[:min(len(head), maxHeadBytes)]))
 	if isSourceByName || isUnrecognizedSource {
 		return "", fmt.Errorf("%s: Terraform source files are not supported: %s", name, adviceReviewPlan)
 	}
@@ -64,7 +67,6 @@ func detectFromContent(text []byte) Format {
 	case contains("kind: KafkaUser"):
 		return Strimzi
 	}
-	const maxHeadBytes = 1 << 20
 	head := text[:min(len(text), maxHeadBytes)]
 	switch t := texttable.Find(string(head), isColumn); {
 	case t != nil && slices.Contains(t.Header.Cells, "KafkaPrincipal"):

@@ -3,6 +3,7 @@ package aclfile
 import (
 	"bufio"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -28,6 +29,9 @@ var (
 	oldResource = regexp.MustCompile("^[^`]*for resource `(\\w+):(?:(LITERAL|PREFIXED):)?([^`]*)`[ :]*$")
 	oldEntry    = regexp.MustCompile(`^(\w+:.*?) has (\w+) permission for operations: (\w+) from hosts: (\S+)$`)
 )
+
+// maxListingLineBytes has room for a principal and a host of 32,767 bytes each, the longest strings of Kafka's protocol.
+const maxListingLineBytes = 128 << 10
 
 // resourceBlock is one section of a listing: a line that names a resource, and the ACL entries below it.
 type resourceBlock struct {
@@ -67,6 +71,9 @@ func (l *loader) readKafkaACLs(text string) {
 func (l *listingReader) readLine(lineNumber int, line string) {
 	switch {
 	case line == "":
+	case len(line) > maxListingLineBytes:
+		l.fatal = errors.New(l.formatAtLine(lineNumber, "the line is longer than the limit of %d KiB: %s",
+			maxListingLineBytes>>10, adviceSaveListing))
 	case strings.HasPrefix(line, "Are you sure you want to"):
 		l.rejectWithAdvice(
 			lineNumber, "this is output of kafka-acls.sh --remove, which also lists the ACLs that it deletes: %s",

@@ -283,3 +283,18 @@ func TestAListThatPowerShellSavedIsRead(t *testing.T) {
 		t.Errorf("Read of UTF-16 = %v, %v, want the ACL of User:ann", entries, err)
 	}
 }
+
+func TestAListingRefusesALineThatKafkaCannotPrint(t *testing.T) {
+	load := func(length int) error {
+		listing := "Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=t, patternType=LITERAL)`:\n" +
+			"(principal=User:" + strings.Repeat("a", length) + ", host=*, operation=READ, permissionType=ALLOW)\n"
+		_, err := Load(strings.NewReader(listing), "acls.txt", "")
+		return err
+	}
+	if err := load(32767 - len("User:")); err != nil {
+		t.Errorf("Load(the longest principal) = %v, want no error", err)
+	}
+	if err := load(128 << 10); err == nil || !strings.HasPrefix(err.Error(), "acls.txt:2:") {
+		t.Errorf("Load(a longer line) = %v, want an error for line 2", err)
+	}
+}

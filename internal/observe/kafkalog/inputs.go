@@ -243,6 +243,8 @@ func IsLog(path string, knownLogs []string) bool {
 	if err != nil {
 		return false
 	}
+	const maxTestedLine = 1 << 20 // scanning up to MaxLine takes seconds in a document that is on one line
+	lines.Buffer(nil, maxTestedLine)
 	r := newReader()
 	hasLogName := filepath.Ext(unrotated(path)) == ".log"
 	const maxLines = 10_000 // in a broker's console output, the first entry follows many startup messages
