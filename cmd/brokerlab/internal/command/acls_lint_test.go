@@ -61,3 +61,12 @@ func TestLintJSONNamesASettingWithItsLine(t *testing.T) {
 	checkACLCommand(t, "lint --format json --properties "+properties+" "+fileOfLines(t, "acls.csv", aclCSVHeader, "User:*,Topic,LITERAL,t,Write,Allow,*"), 1,
 		`"code": "open-cluster"`, `"line": 2`, `"setting": "authorizer.class.name"`)
 }
+
+func TestAnAllowForIPv4IsARemarkUnlessClientsUseIPv6(t *testing.T) {
+	t.Parallel()
+	const lint = "lint --format json --set listeners=SASL_SSL://:9093 "
+	allow := writeReadACLs(t, "ALLOW User:a t 10.0.0.7")
+	expectACLs(t, lint+allow, 0, `"code": "one-family"`)
+	expectACLs(t, lint+allow+" --dual-stack", 1, `"code": "one-family"`)
+	expectACLs(t, lint+writeReadACLs(t, "ALLOW User:a t *", "DENY User:a t 10.0.0.7"), 1, `"code": "one-family"`)
+}

@@ -34,11 +34,13 @@ type Finding struct {
 	Subject string // the ACL as text, or the key of the setting
 	File    string
 	Line    int // 0 if the line is unknown
+
+	isHarmless bool // it is a remark, although others with its code are not
 }
 
 // IsRemark reports whether the finding is information that does not count.
 func (f Finding) IsRemark() bool {
-	return f.Code.IsRemark() || slices.Contains([]audit.Code{NoGroup, OpenInternal, InternalUser, ChangesACLs, DeletesTopics}, f.Code)
+	return f.isHarmless || f.Code.IsRemark() || slices.Contains([]audit.Code{NoGroup, OpenInternal, InternalUser, ChangesACLs, DeletesTopics}, f.Code)
 }
 
 // LintResult is what [Lint] found.
@@ -64,14 +66,20 @@ type linter struct {
 	*aclsource.Setup
 	LintResult
 
-	cluster *audit.Policy // a policy with only the ACLs on the cluster resource
+	cluster        *audit.Policy // a policy with only the ACLs on the cluster resource
+	hasIPv6Clients bool          // the user has said so
 }
 
 func (l *linter) note(text string) { l.Notes = append(l.Notes, text) }
 
 func (l *linter) ofACL(code audit.Code, rule int, text, instead string) {
 	e := l.Entries[rule]
-	l.Findings = append(l.Findings, Finding{audit.Finding{Code: code, Rule: rule, Text: text, Instead: instead}, aclsource.Text(e.Binding), e.File, e.Line})
+	l.Findings = append(l.Findings, Finding{
+		Finding: audit.Finding{Code: code, Rule: rule, Text: text, Instead: instead},
+		Subject: aclsource.Text(e.Binding), File: e.File, Line: e.Line,
+		// IPv6 may get around a DENY. An ALLOW for IPv4 fails only clients that do use IPv6.
+		isHarmless: code == audit.OneFamily && e.Permission == acl.Allow && !l.hasIPv6Clients,
+	})
 }
 
 // ofSetting adds a finding about a setting. One that is not set has the place of the listeners.
@@ -79,7 +87,10 @@ func (l *linter) ofSetting(code audit.Code, key, text, instead string) {
 	where := cmp.Or(l.Config.Where(key), l.Config.Where("listeners"))
 	colon := max(strings.LastIndexByte(where, ':'), 0)
 	line, _ := strconv.Atoi(strings.TrimPrefix(where[colon:], ":"))
-	l.Findings = append(l.Findings, Finding{audit.Finding{Code: code, Rule: -1, Text: text, Instead: instead}, key, where[:colon], line})
+	l.Findings = append(l.Findings, Finding{
+		Finding: audit.Finding{Code: code, Rule: -1, Text: text, Instead: instead},
+		Subject: key, File: where[:colon], Line: line,
+	})
 }
 
 // Lint checks the settings and then the ACLs of a setup. dualStack says that clients may use IPv6 whatever the listeners are. progress may be nil.
@@ -91,7 +102,7 @@ func Lint(s *aclsource.Setup, dualStack bool, progress func(done, of int)) LintR
 		Principal:      principalCheck(s.Config),
 		Progress:       progress,
 	})
-	l := linter{Setup: s, LintResult: LintSettings(s)}
+	l := linter{Setup: s, LintResult: LintSettings(s), hasIPv6Clients: dualStack}
 	custom := s.Config.HasCustomBuilder() || s.Config.Authorizer != "" && !isKafkaClass(s.Config.Authorizer)
 	const otherTypes = "Not checked: principals of other types than User, which the custom authorizer or principal builder may match."
 	for _, f := range findings {
