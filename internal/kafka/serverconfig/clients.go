@@ -24,6 +24,12 @@ func (c *Config) IgnoresACLs() bool {
 	return c.Authorizer == "" && (isGiven || isWhole)
 }
 
+// WhyIncomplete says, with its place, why the broker may have settings that the configuration lacks, or returns "".
+func WhyIncomplete(c *Config) string { return c.incomplete }
+
+// IsOverridden reports whether the value of a key is from --set.
+func IsOverridden(c *Config, key string) bool { return c.Where(key) == overrideFlag }
+
 // ForUsers returns the configuration without the listeners that Strimzi keeps for itself.
 func (c *Config) ForUsers() *Config {
 	isInternal := func(l Listener) bool { return l.Name == strimziReplication }

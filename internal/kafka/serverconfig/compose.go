@@ -119,12 +119,12 @@ func fromService(name string, s *container.Service, warnings []string, o Options
 	f.Warnings, f.Release = append(warnings, f.Warnings...), imageRelease(s.Image)
 	switch {
 	case s.Partial:
-		f.warn(where, "it has no image, so another Compose file has the rest of it; docker compose config merges the files")
+		f.warnIncomplete(where, "it has no image, so another Compose file has the rest of it; docker compose config merges the files")
 	case !apacheImage.MatchString(s.Image.Value) && !bitnamiImage.MatchString(s.Image.Value):
-		f.warn(where, "the image is not Apache's, Confluent's or Bitnami's, and may have other defaults or variable names")
+		f.warnIncomplete(where, "the image is not Apache's, Confluent's or Bitnami's, and may have other defaults or variable names")
 	}
 	if s.Command != "" {
-		f.warn(where, "its command is not read, and may change the configuration")
+		f.warnIncomplete(where, "its command is not read, and may change the configuration")
 		f.setByCommand(s.Command, where)
 	}
 	return f, nil

@@ -23,7 +23,8 @@ type File struct {
 	Librdkafka  bool     // the file is a configuration of kcat or librdkafka
 	Release     Release
 
-	resources Resources
+	resources  Resources
+	incomplete string // see [WhyIncomplete]
 }
 
 // Release is the Apache Kafka release that a file names. Its fields may be empty, or placeholders.
@@ -147,6 +148,12 @@ func fromProperties(file *javaprops.File) *File {
 		}
 	}
 	return f
+}
+
+// warnIncomplete warns that the broker may have settings which the file does not show.
+func (f *File) warnIncomplete(where, why string) {
+	f.warn(where, "%s", why)
+	f.incomplete = where + ": " + why
 }
 
 func (f *File) warn(where, format string, args ...any) {

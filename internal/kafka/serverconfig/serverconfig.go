@@ -35,9 +35,10 @@ type Config struct {
 	Release       Release
 	Warnings      []string
 
-	resources Resources
-	locations map[string]string
-	unknown   map[string]string // for each key whose value is unknown, the reason
+	resources  Resources
+	incomplete string // see [WhyIncomplete]
+	locations  map[string]string
+	unknown    map[string]string // for each key whose value is unknown, the reason
 }
 
 // Listener describes one listener, with the overrides that have its listener.name.<name> prefix applied.
@@ -86,6 +87,7 @@ func FromFile(path string, file *File, overrides []string) (*Config, error) {
 	}
 	r.Warnings, r.Release = file.Warnings, file.Release
 	r.resources = file.resources
+	r.incomplete = file.incomplete
 	return r.override(path, overrideFlag, overrides)
 }
 
@@ -93,6 +95,7 @@ func FromFile(path string, file *File, overrides []string) (*Config, error) {
 func (c *Config) With(flag string, overrides []string) (*Config, error) {
 	r := &reading{Config: &Config{Properties: maps.Clone(c.Properties), Release: c.Release, locations: maps.Clone(c.locations), unknown: maps.Clone(c.unknown)}}
 	r.resources = c.resources
+	r.incomplete = c.incomplete
 	return r.override("", flag, overrides)
 }
 

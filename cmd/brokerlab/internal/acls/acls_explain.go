@@ -43,13 +43,15 @@ mapping rules in --properties. Without --listener, all SSL listeners must agree.
 change the answer.
 
 With the broker's settings, the answer is that cluster's. Without an authorizer, it allows every request. It is an error if no
-client listener gives the principal, or if Strimzi ignores its KafkaUser.
+client listener gives the principal, if Strimzi ignores its KafkaUser, or if settings without an authorizer may be incomplete or
+another cluster's.
 
 CIDR hosts match addresses only from Kafka 4.4 on. When one affects the decision, the output names the Kafka version. The address
 is shown as Kafka prints it, because exact hosts are compared with that text.
 
 --batch reads many requests from a CSV file with the columns principal, host, operation, resourceType, resourceName and,
 optionally, listener. Their order and case and the separator do not matter. Other columns and empty rows are skipped.
+A row that cannot be answered is named on standard error, and makes the exit status 2.
 --log explains each distinct denial in an authorizer log under today's ACLs, and prints the command that would allow it. It warns if
 that ACL can open the cluster. A client that did not authenticate (User:ANONYMOUS) gets no command. Without ACLs, it lists the denials
 as they were logged. It also counts the failed logins and TLS handshakes in a server log, which do not change the exit status.
@@ -108,14 +110,14 @@ func (o *explainOptions) run(ctx context.Context, env cli.Env) error {
 		return err
 	}
 	answers, err := o.decideRequests(explainer)
-	if info, _ := os.Stat(o.batch); err != nil && info != nil && info.Mode().IsRegular() { // it may be a log; a pipe cannot be read again
+	if len(answers) > 0 {
+		return cmp.Or(o.print(env, setup, answers), err, failureOf(answers))
+	}
+	if info, _ := os.Stat(o.batch); info != nil && info.Mode().IsRegular() { // it may be a log; a pipe cannot be read again
 		o.logs = cli.Logs{o.batch}
 		return o.explainLog(ctx, env, setup, err)
 	}
-	if err != nil {
-		return err
-	}
-	return cmp.Or(o.print(env, setup, answers), failureOf(answers))
+	return err
 }
 
 // explainLog is --log. asBatch is the error of reading the file as CSV, if that was tried.
@@ -150,8 +152,8 @@ func failureOf(answers []aclexplain.Answer) error {
 	return nil
 }
 
-// decideRequests returns the decision for each request in the file of --batch. Without --batch, it returns the
-// explained decision for the single request that the flags describe.
+// decideRequests returns the decision for each request in the file of --batch, and an error for the rows that have none.
+// Without --batch, it returns the explained decision for the single request that the flags describe.
 func (o *explainOptions) decideRequests(explainer *aclexplain.Explainer) ([]aclexplain.Answer, error) {
 	if o.batch == "" {
 		request, err := o.request()

@@ -51,7 +51,7 @@ the permissions before 4.4.
 
 The limit is 1,000,000 rows, or cells of the page. Beyond it, select a principal or a resource.
 
-Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit, or the page cannot be written.`,
+Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit, the authorizer is not known, or the page cannot be written.`,
 		Example: withExampleFiles(`  brokerlab acls matrix acls.txt --principal User:billing
   brokerlab acls matrix acls.txt --topic orders --kafka-version 3.9
   brokerlab acls matrix acls.txt --topic orders --format json
@@ -122,7 +122,7 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
-	s, err = s.Enforced()
+	s, err = aclexplain.Enforced(s)
 	if err != nil {
 		return err
 	}

@@ -132,3 +132,40 @@ func TestAPausedUserWithoutItsClusterIsExplainedAsWritten(t *testing.T) {
 	apart := ownCluster(t, "{name: main}", "{name: main, namespace: kafka}", "  name: shop", "  name: shop\n  namespace: apps")
 	expectACLs(t, "explain "+apart+"/shop.yaml"+shopWrites+" --properties "+apart+"/kafka.yaml", 2, "namespace")
 }
+
+func TestABatchAnswersEveryRowThatItCan(t *testing.T) {
+	t.Parallel()
+	batch := fileOfLines(t, "ask.csv", "principal,host,operation,resourceType,resourceName",
+		"User:CN=shop,10.0.0.1,Read,Topic,orders",
+		"User:CN=shop,10.0.0.1",
+		strings.Repeat("User:ANONYMOUS,10.0.0.1,Write,Topic,orders\n", 200),
+		"User:CN=shop,10.0.0.1,Write,Topic,orders")
+	expectACLs(t, "explain "+ownCluster(t)+" --format json --batch "+batch, 2,
+		`"allowed": false`, `"allowed": true`, `!"principal": "User:ANONYMOUS"`, "ask.csv:3:", "ask.csv:4:", "201 of 203")
+}
+
+func TestTheRefusalOfAPrincipalNamesItsNearMatch(t *testing.T) {
+	t.Parallel()
+	ask := "explain " + ownCluster(t) + " --operation Write --topic orders --principal "
+	expectACLs(t, ask+"User:shop", 2, "User:CN=shop")
+	expectACLs(t, ask+"User:shop --listener tls", 2, "User:CN=shop")
+	expectACLs(t, ask+"User:other", 2, "!User:CN=shop")
+}
+
+func TestAllowedNamesItsListenersUnlessItHoldsOnAll(t *testing.T) {
+	t.Parallel()
+	two := ownCluster(t, "    listeners:\n", "    listeners:\n      - {name: outside, port: 9094, type: nodeport, tls: true}\n")
+	ask := "explain --format json" + shopWrites + " "
+	expectACLs(t, ask+two, 0, "only on TLS-9093:", "OUTSIDE-9094", "!REPLICATION")
+	expectACLs(t, ask+two+" --listener tls", 0, `!"notes"`)
+	expectACLs(t, ask+two+" --super-users User:ANONYMOUS", 0, `!"notes"`)
+	expectACLs(t, ask+ownCluster(t), 0, `!"notes"`)
+}
+
+func TestADenialWarnsIfTheFilesHaveSettingsButNoACLs(t *testing.T) {
+	t.Parallel()
+	ask := "explain --format json" + shopWrites + " "
+	expectACLs(t, ask+directoryWith(t, "kafka.yaml", ownKafka, "README.md", ownUser), 1, `has no ACLs"`)
+	expectACLs(t, ask+directoryWith(t, "kafka.yaml", ownKafka, "shop.yaml", ""), 1, `has no ACLs"`)
+	expectACLs(t, ask+ownCluster(t), 0, `!"warnings"`)
+}

@@ -86,7 +86,7 @@ func TestExplainBatchUsesEachRowsListener(t *testing.T) {
 		}
 	}
 	checkACLCommand(t, explain+batch+" --listener B", 1, "listener: A", "gets the principal User:ANONYMOUS")
-	checkACLCommand(t, explain+batch, 2, "batch.csv:3: ", "--listener", "!ALLOWED")
+	checkACLCommand(t, explain+batch, 2, "batch.csv:3: ", "--listener", "ALLOWED")
 	checkACLCommand(t, explain+fileOfLines(t, "b.csv", header+",listener", "User:ann,::1,Read,Topic,t,B"), 2, `b.csv:2: no client is "User:ann"`)
 	checkACLCommand(t, explain+fileOfLines(t, "b.csv", header+",listner", "User:ann,::1,Read,Topic,t,B"), 2, `unknown column "listner"`)
 	checkACLCommand(t, explain+fileOfLines(t, "b.csv", header), 2, "no requests")

@@ -21,8 +21,8 @@ const (
 
 const wantHeader = "the header is principal,host,operation,resourceType,resourceName and optionally listener"
 
-// ReadBatch reads a table of requests. listener applies to the rows that name none. The error joins the problems of all rows,
-// each with its line.
+// ReadBatch reads a table of requests. listener applies to the rows that name none. It returns the rows that can be
+// answered, and an error that joins the problems of the others, each with its line.
 func (e *Explainer) ReadBatch(in io.Reader, name, listener string) ([]Query, error) {
 	text, err := texttable.ReadText(in, name, aclfile.MaxBytes)
 	if err != nil {
@@ -38,6 +38,7 @@ func (e *Explainer) ReadBatch(in io.Reader, name, listener string) ([]Query, err
 	}
 	var all []Query
 	var problems []error
+	unanswered := 0
 	for row, err := range table.Rows() {
 		var q Query
 		if err == nil {
@@ -48,18 +49,21 @@ func (e *Explainer) ReadBatch(in io.Reader, name, listener string) ([]Query, err
 		if err == nil && q.Name == "" {
 			err = errors.New("the resourceName is empty")
 		}
-		if err != nil {
+		if err == nil {
+			all = append(all, q)
+		} else {
+			unanswered++
+		}
+		if err != nil && unanswered <= maxProblems {
 			problems = append(problems, fmt.Errorf("%s:%d: %w", name, row.Line, err))
 		}
-		if all = append(all, q); len(all) > maxRequests {
+		if len(all)+unanswered > maxRequests {
 			return nil, fmt.Errorf("%s: has more than %d requests", name, maxRequests)
 		}
-		if len(problems) == maxProblems {
-			break
-		}
 	}
-	if len(problems) > 0 {
-		return nil, errors.Join(problems...)
+	if unanswered > 0 {
+		total := fmt.Errorf("%s: no answer for %d of %s", name, unanswered, textfmt.Plural(len(all)+unanswered, "request"))
+		return all, errors.Join(append(problems, total)...)
 	}
 	if len(all) == 0 {
 		return nil, fmt.Errorf("%s: has no requests below its header", name)

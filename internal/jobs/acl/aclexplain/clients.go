@@ -34,6 +34,14 @@ func NoSuchClient(s *aclsource.Setup, who string, isNode bool) string {
 	return withAdvice(impossibleFor(c, who, isNode))
 }
 
+// Enforced returns the setup by which the cluster decides: see [aclsource.Setup.Enforced].
+func Enforced(s *aclsource.Setup) (*aclsource.Setup, error) {
+	return s.Enforced(func(b acl.Binding) bool {
+		why, _ := impossibleFor(s.Config.ForClient(b.Principal), b.Principal, b.Type == acl.Cluster)
+		return why == ""
+	})
+}
+
 // absence begins a message with a reason of [NoSuchClient].
 func absence(s *aclsource.Setup, who string) string {
 	if s.WhyIgnored(who) != "" {

@@ -68,7 +68,7 @@ type client struct {
 
 // ForCluster returns an explainer that answers as the setup's cluster would: see [aclsource.Setup.Enforced].
 func ForCluster(s *aclsource.Setup) (*Explainer, error) {
-	enforced, err := s.Enforced()
+	enforced, err := Enforced(s)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func (e *Explainer) checkClient(q *Query) error {
 		e.absences[c] = why
 	}
 	if why != "" {
-		return fmt.Errorf("%s: %s", textfmt.Printable(absence(e.setup, c.principal)), why)
+		return e.withNearMatch(c.principal, fmt.Errorf("%s: %s", textfmt.Printable(absence(e.setup, c.principal)), why))
 	}
 	return nil
 }
@@ -148,8 +148,9 @@ func (e *Explainer) identify(who, listener string) (*Identity, error) {
 	}
 	id, err := Identify(e.setup.Config, who, listener)
 	if err != nil {
-		return nil, err
+		return nil, e.withNearMatch(who, err)
 	}
+	id.splitListeners(e.setup.Config)
 	e.identities[key] = &id
 	return &id, nil
 }
@@ -166,7 +167,7 @@ func (e *Explainer) answer(q Query, own acl.Explanation) Answer {
 	a := Answer{Query: q, Explanation: own, Notes: slices.Clone(q.Identity.Notes), NoAuthorizer: e.noAuthorizer}
 	open := acl.Authorizer{Index: e.own.Index, AllowEveryone: true}
 	if own.Allowed {
-		a.Notes = append(a.Notes, e.stillFails(q.Query)...)
+		a.Notes = slices.Concat(a.Notes, e.onlyOnListeners(q), e.stillFails(q.Query))
 	} else {
 		a.Notes = slices.Concat(a.Notes, e.nearPrincipals(q.Query), e.stillSucceeds(q.Query))
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 var commonNameAttribute = regexp.MustCompile(`(?i)(?:^|[,+] *)CN *= *((?:\\.|[^,+])+)`)
@@ -24,11 +25,8 @@ func commonName(who string) string {
 // nearPrincipals returns a note for each principal that has the common name of a denied client, and would be allowed.
 func (e *Explainer) nearPrincipals(q acl.Query) (notes []string) {
 	const most = 3
-	if e.byCommonName == nil {
-		e.indexCommonNames()
-	}
 	client := q.Principal
-	for _, q.Principal = range e.byCommonName[commonName(client)] {
+	for _, q.Principal = range e.namesakes(client) {
 		reason := e.own.Reason(q)
 		if !reason.Allowed || len(notes) == most {
 			continue
@@ -40,6 +38,24 @@ func (e *Explainer) nearPrincipals(q acl.Query) (notes []string) {
 		notes = append(notes, fmt.Sprintf("%s %s, but this client is %s: Kafka compares the whole principal", role, q.Principal, client))
 	}
 	return notes
+}
+
+// withNearMatch adds to the error about a principal another one with its common name, which a client can have.
+func (e *Explainer) withNearMatch(who string, err error) error {
+	for _, other := range e.namesakes(who) {
+		if other != who && NoSuchClient(e.setup, other, false) == "" {
+			return fmt.Errorf("%w; did you mean %s?", err, textfmt.Printable(other))
+		}
+	}
+	return err
+}
+
+// namesakes returns the super users and the principals of ACLs that have the common name of who.
+func (e *Explainer) namesakes(who string) []string {
+	if e.byCommonName == nil {
+		e.indexCommonNames()
+	}
+	return e.byCommonName[commonName(who)]
 }
 
 func (e *Explainer) indexCommonNames() {

@@ -17,6 +17,10 @@ type Identity struct {
 	Subject   string   // the subject of the client's certificate, as Kafka prints it; "" if a principal was given
 	Listeners []string // the listeners on which the client gets the principal; empty if no listener was considered
 	Notes     []string
+
+	// If no listener was considered: the client listeners that can give the principal, and the others.
+	giving []string
+	others []serverconfig.Listener
 }
 
 // Identify returns the principal of a client. who is Type:name or the subject of a certificate. listener may be "": a subject

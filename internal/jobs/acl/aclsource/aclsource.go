@@ -90,6 +90,9 @@ type Setup struct {
 
 	isLive      bool   // the ACLs are a running cluster's
 	settingsDir string // the absolute directory of SettingsFrom
+	// for a cluster that seems to have no authorizer: why it may have one, and the ACLs that nothing ties to its settings
+	authorizerDoubt string
+	untied          []Entry
 }
 
 // File is a file of a setup.
@@ -145,7 +148,8 @@ func (r *reader) read(ctx context.Context) error {
 	r.judgeUnparsed()
 	r.checkTemplates()
 	r.listFiles()
-	if len(r.Entries)+len(r.candidates)+len(r.Unread) == 0 {
+	r.judgeMissingAuthorizer()
+	if len(r.Entries)+len(r.Unread) == 0 {
 		for _, path := range o.Files {
 			r.warn((&input{path: path}).name() + " has no ACLs")
 		}

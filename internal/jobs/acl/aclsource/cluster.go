@@ -1,6 +1,7 @@
 package aclsource
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -69,9 +70,10 @@ func (s *Setup) Stored() *Setup {
 func (s *Setup) IgnoresACLs() bool { return s.Config.IgnoresACLs() && !s.isLive }
 
 // Enforced returns the setup by which the cluster decides. Without an authorizer, it has no ACLs and allows everything.
-// It is an error if the authorizer is known to decide by other rules.
-func (s *Setup) Enforced() (*Setup, error) {
-	if err := s.CheckAuthorizer(); err != nil {
+// It is an error if the authorizer is known to decide by other rules, or if the files do not show that there is none.
+// canConnect reports whether a client of the broker can have the principal of an ACL.
+func (s *Setup) Enforced(canConnect func(acl.Binding) bool) (*Setup, error) {
+	if err := cmp.Or(s.CheckAuthorizer(), s.checkMissingAuthorizer(canConnect)); err != nil {
 		return nil, err
 	}
 	enforced := s.Stored()

@@ -1,0 +1,68 @@
+package aclsource
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+)
+
+// Settings without an authorizer allow every request. This file checks that they are whole, and belong to the cluster of the ACLs.
+
+// judgeMissingAuthorizer collects the evidence for [Setup.checkMissingAuthorizer]. With --properties, the user has said whose
+// settings they are.
+func (r *reader) judgeMissingAuthorizer() {
+	if !r.IgnoresACLs() || serverconfig.IsOverridden(r.Config, authorizerKey) {
+		return
+	}
+	r.authorizerDoubt = serverconfig.WhyIncomplete(r.Config)
+	if r.authorizerDoubt != "" || r.options.Properties != "" {
+		return
+	}
+	r.authorizerDoubt = r.doubtFromOtherFiles()
+	isTied := map[string]bool{r.SettingsFrom: true}
+	for _, user := range r.kubernetes.users { // checkKafkaUsers has compared their labels with the Kafka resource
+		isTied[user.file.path] = true
+	}
+	r.untied = slices.DeleteFunc(slices.Clone(r.Entries), func(e Entry) bool { return isTied[e.File] })
+}
+
+// doubtFromOtherFiles names a file that may set an authorizer or is for another cluster, or returns "".
+func (r *reader) doubtFromOtherFiles() string {
+	for _, user := range r.kubernetes.users {
+		if user.hasACLs && len(r.kubernetes.clusters) == 0 {
+			return user.file.place(user.line) + " has a KafkaUser, and these settings are not those of a Kafka resource"
+		}
+	}
+	for _, in := range r.inputs {
+		if in.mayUseAnyFile() {
+			return in.name() + " was not read in full"
+		}
+		isEvaluated := in.partOf != "" || slices.ContainsFunc(r.candidates, func(c candidate) bool { return c.input == in })
+		if isEvaluated || in.hidden {
+			continue
+		}
+		if line := filekind.AuthorizerLine(string(in.text)); line > 0 {
+			return in.place(line) + " may set it"
+		}
+	}
+	return ""
+}
+
+// checkMissingAuthorizer returns an error if the settings have no authorizer, but the cluster of the ACLs may have one.
+func (s *Setup) checkMissingAuthorizer(canConnect func(acl.Binding) bool) error {
+	why := s.authorizerDoubt
+	if i := slices.IndexFunc(s.untied, func(e Entry) bool { return !canConnect(e.Binding) }); why == "" && i >= 0 {
+		e := s.untied[i]
+		why = Placed(e.File, e.Line, fmt.Sprintf("no client of this broker is %.100q, so the ACL may be for another cluster", e.Principal))
+	}
+	if why == "" || !s.IgnoresACLs() {
+		return nil
+	}
+	return fmt.Errorf("%s sets no authorizer, but the cluster may have one: %s\n"+
+		"Give the cluster's whole configuration with --properties, or leave other files out with --exclude.\n"+
+		"If it has no authorizer, add --set %s=", textfmt.Printable(s.SettingsFrom), textfmt.Printable(why), authorizerKey)
+}
