@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Repeats for minutes what elsewhere is tested a few times, with a line of progress every few seconds and figures at the end.
 # SOAK_KILLS, SOAK_SCRIPTS, SOAK_LABS and SOAK_CONNECTIONS say how often, and SOAK_SEED where the generated tests start.
-# It then runs the full counts of the generated cases of which make test-long takes a sample. That takes hours; SOAK_CASES=no leaves it out.
+# It then runs all the cases of which make test-long takes a sample. That takes hours; SOAK_CASES=no leaves it out.
 # Root; wants a quiet machine.
 set -euo pipefail
 export BROKERLAB_BINARY=${BROKERLAB_BINARY:-$PWD/bin/brokerlab}
@@ -19,10 +19,21 @@ export BROKERLAB_LONG=1 BROKERLAB_SOAK=1
 export BROKERLAB_SEED=${BROKERLAB_SEED:-$((seed % 1000000 + 1))} # names of labs contain it
 echo "generated cases: BROKERLAB_SEED=$BROKERLAB_SEED"
 go test -C scenarios/reproduce -count=1 -timeout 0 -v -run '^TestLongExplainTheLabAndKafkaAgree$' || status=1
-for test in acl/NoChangeOfAccessPassesItsReview acl/ExplainAndCheckAnswerAsTheGivenCluster \
-	bench/GeneratedBenchmarksNameTheLimitThatBinds gates/NoHarmfulChangePassesItsScenario \
-	gates/NoConditionPassesWithoutAPathInAnyCombination \
-	scenario/RunAndExplainAgreeOnThePrincipalsOfGeneratedConfigs sizing/KafkaStaysUpUnderTheProposalForDrawnBrokers; do
+sampled=(
+	acl/NoChangeOfAccessPassesItsReview
+	acl/ExplainAndCheckAnswerAsTheGivenCluster
+	bench/GeneratedBenchmarksNameTheLimitThatBinds
+	bench/TheOnlyRateOfALabIsNamedInEveryRun
+	gates/NoHarmfulChangePassesItsScenario
+	gates/NoConditionPassesWithoutAPathInAnyCombination
+	incidents/IncidentsPassWithRealLibraries
+	scenario/RunAndExplainAgreeOnThePrincipalsOfGeneratedConfigs
+	sizing/HeapsFillWhereTheyWerePredicted
+	sizing/AProposalHoldsUnderTwiceTheClientsAndARestart
+	sizing/ThreeTimesTheProposalFillsTheHeap
+	sizing/KafkaStaysUpUnderTheProposalForDrawnBrokers
+)
+for test in "${sampled[@]}"; do
 	scripts/test-selected.sh -count=1 -timeout 0 -v -run "^Test${test#*/}\$" "./e2e/${test%/*}" || status=1
 done
 exit $status

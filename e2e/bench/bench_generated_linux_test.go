@@ -18,7 +18,6 @@ import (
 )
 
 const (
-	benchRepeats         = 10
 	benchUndeterminedPer = 20 // one of so many draws may be undetermined
 
 	// A benchmark at a limit mostly waits. A JVM does not wait while it starts.
@@ -68,8 +67,12 @@ func TestTheOnlyRateOfALabIsNamedInEveryRun(t *testing.T) {
 	const key = "max.connection.creation.rate"
 	args := strings.Fields("bench connections --target brokerlab --listener SSL --set " + key + "=20 " +
 		"--max 1000 --settle 0 --format json")
+	repeats := 3
+	if kit.RunsSoak() {
+		repeats = 10
+	}
 	var jobs []benchJob
-	for i := range benchRepeats {
+	for i := range repeats {
 		jobs = append(jobs, benchJob{name: strconv.Itoa(i + 1), run: func(t *testing.T) benchOutcome {
 			t.Helper()
 			return checkBench(t, key, "", args)

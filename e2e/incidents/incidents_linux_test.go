@@ -140,6 +140,7 @@ func TestIncidentsPassWithRealLibraries(t *testing.T) {
 	for _, i := range incidents(t) {
 		if strings.Contains(i.text, "app:") && !i.needsLibraries() {
 			t.Run(i.name, func(t *testing.T) {
+				kit.Soak(t)
 				i.run(t, "--real")
 			})
 			t.Run(i.name+" on Kafka", func(t *testing.T) {

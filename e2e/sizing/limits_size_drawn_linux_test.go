@@ -26,7 +26,7 @@ const (
 )
 
 // The Java producers of seed 4 once overloaded the CPUs.
-var sizeSeeds = harness.SeedPlan{Variable: "BROKERLAB_SIZES", Long: 3, Full: sizeFullSeeds, FailedOnce: []uint64{4}}
+var sizeSeeds = harness.SeedPlan{Variable: "BROKERLAB_SIZES", Long: 1, Full: sizeFullSeeds, FailedOnce: []uint64{4}}
 
 // sizeCase is a broker to size, and the records of its clients.
 type sizeCase struct {
@@ -192,7 +192,7 @@ func TestKafkaStaysUpUnderTheProposalForDrawnBrokers(t *testing.T) {
 			c := drawSizeCase(seed)
 			missed[i] = c.size(t)
 			if missed[i] {
-				t.Skip("it got no proposal") // so it has no record, and counts again in a resumed run
+				t.Skip("it got no proposal")
 			}
 		})
 	}
@@ -220,6 +220,7 @@ func checkMisses(t *testing.T, seeds []uint64, missed []bool, isSample bool) {
 
 func TestThreeTimesTheProposalFillsTheHeap(t *testing.T) {
 	kit.Long(t, "it fills the heap of Apache Kafka with thousands of producers")
+	kit.Soak(t) // the incident producers-fill-heap also pauses Kafka and fills its heap
 	t.Parallel()
 	harness.HoldJVMSlot(t)
 	harness.NeedKafka(t, "4.4.0")

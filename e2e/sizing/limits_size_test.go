@@ -269,16 +269,26 @@ func runsAgree(first, second *sizeResult) bool {
 }
 
 func TestHeapsFillWhereTheyWerePredicted(t *testing.T) {
-	kit.Long(t, "it fills five heaps of Apache Kafka")
+	kit.Long(t, "it fills heaps of Apache Kafka")
 	t.Parallel()
-	for _, c := range [][3]string{
-		{"4.4.0", "256m", "SSL"}, {"4.4.0", "512m", "SSL"}, {"4.4.0", "1g", "SSL"}, {"4.4.0", "512m", "SASL_SSL"}, {"3.9.1", "512m", "SSL"},
+	for _, c := range []struct {
+		version, heap, listener string
+		soakOnly                bool
+	}{
+		{version: "4.4.0", heap: "256m", listener: "SSL"},
+		{version: "4.4.0", heap: "512m", listener: "SSL", soakOnly: true},
+		{version: "4.4.0", heap: "1g", listener: "SSL", soakOnly: true},
+		{version: "4.4.0", heap: "512m", listener: "SASL_SSL", soakOnly: true},
+		{version: "3.9.1", heap: "512m", listener: "SSL"},
 	} {
-		t.Run(strings.Join(c[:], "-"), func(t *testing.T) {
+		t.Run(c.version+"-"+c.heap+"-"+c.listener, func(t *testing.T) {
+			if c.soakOnly {
+				kit.Soak(t)
+			}
 			t.Parallel()
 			harness.HoldJVMSlot(t)
-			harness.NeedKafka(t, c[0])
-			target := []string{"--target", "kafka:" + c[0], "--heap", c[1], "--listener", c[2]}
+			harness.NeedKafka(t, c.version)
+			target := []string{"--target", "kafka:" + c.version, "--heap", c.heap, "--listener", c.listener}
 			start := time.Now()
 			first := runLimitsSize(t, 0, target...)
 			took := time.Since(start)
@@ -299,15 +309,23 @@ func TestAProposalHoldsUnderTwiceTheClientsAndARestart(t *testing.T) {
 	kit.Long(t, "it restarts brokers under thousands of clients")
 	t.Parallel()
 	harness.NeedKafka(t, "4.4.0")
-	for target, phases := range map[string]int{
-		"brokerlab --memory 96MiB": 2, "kafka --heap 256m": 4, "kafka --heap 512m": 4,
-		"kafka --heap 512m --record-size 900KiB": 4,
+	for target, c := range map[string]struct {
+		phases   int
+		soakOnly bool
+	}{
+		"brokerlab --memory 96MiB":               {phases: 2},
+		"kafka --heap 256m":                      {phases: 4, soakOnly: true},
+		"kafka --heap 512m":                      {phases: 4, soakOnly: true},
+		"kafka --heap 512m --record-size 900KiB": {phases: 4},
 	} {
 		t.Run(target, func(t *testing.T) {
+			if c.soakOnly {
+				kit.Soak(t)
+			}
 			t.Parallel()
 			harness.HoldJVMSlot(t)
 			z := runLimitsSize(t, 0, strings.Fields("--verify --target "+target)...)
-			z.checkVerified(t, phases)
+			z.checkVerified(t, c.phases)
 		})
 	}
 }
