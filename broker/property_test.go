@@ -23,8 +23,8 @@ import (
 )
 
 var (
-	propertySeed = flag.Uint64("property.seed", 1, "the first seed of the tests of well-formed requests")
-	propertyTime = flag.Duration("property.time", time.Minute, "how long the long test of well-formed requests runs in each mode")
+	propertySeed  = flag.Uint64("property.seed", 1, "the first seed of the tests of well-formed requests")
+	propertySeeds = flag.Uint64("property.seeds", 30, "how many seeds the long test of well-formed requests takes in each mode")
 )
 
 // A seed fixes the choices, and each seed sends every advertised version of every API. Even seeds have an authorizer.
@@ -39,7 +39,7 @@ func TestNoWellFormedRequestPanics(t *testing.T) {
 }
 
 func TestLongNoWellFormedRequestPanics(t *testing.T) {
-	testenv.Long(t, "sends requests for a minute in each mode")
+	testenv.Long(t, "sends the requests of many seeds in each mode")
 	t.Parallel()
 	for _, mode := range []string{"proxy", "standalone", "shared engine"} {
 		t.Run(mode, func(t *testing.T) {
@@ -48,7 +48,7 @@ func TestLongNoWellFormedRequestPanics(t *testing.T) {
 			if mode == "proxy" {
 				kafka = startKafka(t)
 			}
-			for seed, end := *propertySeed, time.Now().Add(*propertyTime); time.Now().Before(end) && !t.Failed(); seed++ {
+			for seed := *propertySeed; seed < *propertySeed+*propertySeeds && !t.Failed(); seed++ {
 				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 					if mode == "standalone" {
 						sendEveryVersion(t, seed, nil)
