@@ -102,8 +102,14 @@ func runDisruptions(t *testing.T, env *buildEnv, recorded, got *clientResult, co
 
 	began = time.Now()
 	b.stop(syscall.SIGKILL)
-	b.appendProperties("max.connections.per.ip=0")
-	b.start()
+	const refuseAll = "max.connections.per.ip=0"
+	if b.isKafka { // at startup, this limit would keep Kafka's broker from its own controller
+		b.start()
+		b.setConfigs(refuseAll)
+	} else {
+		b.appendProperties(refuseAll)
+		b.start()
+	}
 	countRefused := func() int {
 		return b.sumMetric("brokerlab_connections_outcome_total", listenerLabel, `reason="per_ip_limit"`)
 	}
