@@ -75,7 +75,7 @@ func quotaLoads() (loads []quotaLoad) {
 }
 
 // BenchmarkQuotasBesideKafka runs franz-go clients as fast as a byte-rate quota lets them, against brokerlab and Apache Kafka at
-// the same time. It fails if their sustained rates of record values differ by more than 10 %.
+// the same time. It checks their sustained rates of record values with [quotaLoad.checkRates].
 func BenchmarkQuotasBesideKafka(b *testing.B) {
 	loads, cert := quotaLoads(), newCertificate(b, tlsparams.DefaultKeyType)
 	both := [2]*peer{brokerlabPeer(b, fleet.Plaintext, cert), kafkaPeer(b, fleet.Plaintext, cert)}
@@ -90,9 +90,25 @@ func BenchmarkQuotasBesideKafka(b *testing.B) {
 		report(b, l.String(), rates[0][i]/1000, "kB/s")
 		report(b, l.String(), rates[1][i]/1000, "kafka-kB/s")
 		report(b, l.String(), ratio, "ratio")
-		if !testing.Short() && (math.IsNaN(ratio) || math.Abs(ratio-1) > 0.1) {
-			b.Errorf("%s: brokerlab's rate is %.2f times Kafka's, want 0.9 to 1.1", l, ratio)
+		if !testing.Short() {
+			l.checkRates(b, rates[0][i], rates[1][i])
 		}
+	}
+}
+
+// checkRates requires brokerlab's rate to be within 10 % of Kafka's. Consumers that share the low quota are compared
+// with that quota instead: their rate depends on whether they fetch in step, and varies by more on Kafka itself.
+func (l quotaLoad) checkRates(b *testing.B, rate, kafkaRate float64) {
+	b.Helper()
+	isSharedFetch := l.kind == "fetch" && l.clients > 1
+	if isSharedFetch && l.quota == lowQuota {
+		if share := rate / lowQuota; math.IsNaN(share) || share < 0.45 || share > 1 {
+			b.Errorf("%s: brokerlab's rate is %.2f times the quota, want 0.45 to 1", l, share)
+		}
+		return
+	}
+	if ratio := rate / kafkaRate; math.IsNaN(ratio) || math.Abs(ratio-1) > 0.1 {
+		b.Errorf("%s: brokerlab's rate is %.2f times Kafka's, want 0.9 to 1.1", l, ratio)
 	}
 }
 
