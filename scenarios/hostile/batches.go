@@ -30,14 +30,21 @@ func batchWithFalseLength() []byte {
 	return b
 }
 
-// gzipBomb returns a record batch whose gzip data decompresses to 10 MiB of zeros, about a thousand times its size.
+const (
+	bombValueSize = 10 * mebibyte
+	// bombGrowth is the memory that validating gzip bombs may take. Each of the broker's 8 I/O threads holds one record.
+	// Its buffer grows in steps, which together allocate up to 6 times the record's size.
+	bombGrowth = 8 * 6 * bombValueSize
+)
+
+// gzipBomb returns a batch with one record of zeros, which is about a thousand times the size of its gzip data. The
+// record is valid, so a broker has to decompress all of it.
 func gzipBomb() []byte {
+	record := kmsg.Record{Value: make([]byte, bombValueSize)}
+	record.Length = int32(len(record.AppendTo(nil)) - 1) // The length excludes its own field, which is one byte for 0.
 	var compressed bytes.Buffer
 	w := gzip.NewWriter(&compressed)
-	zeros := make([]byte, 64<<10)
-	for range 160 { // 160 times 64 KiB is 10 MiB.
-		_, _ = w.Write(zeros) // writing to memory cannot fail
-	}
+	_, _ = w.Write(record.AppendTo(nil)) // writing to memory cannot fail
 	_ = w.Close()
 	const gzipCodec = 1
 	return encodeBatch(gzipCodec, 1, compressed.Bytes())

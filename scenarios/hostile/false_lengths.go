@@ -24,6 +24,8 @@ var _ = Describe("Clients that lie about lengths", Label("hostile"), func() {
 			return withLengthPrefix(append(h, body...))
 		}
 		maxVarint := []byte{0xff, 0xff, 0xff, 0xff, 0x0f} // 2^32-1 as an unsigned varint
+		// Compressing during the attack would delay the well-behaved clients, which run in this process.
+		bomb := gzipBomb()
 
 		f.runAttacks(ctx,
 			attack{
@@ -145,11 +147,12 @@ var _ = Describe("Clients that lie about lengths", Label("hostile"), func() {
 				run:         func(a *attackConn) error { return a.roundTrip(produceRequest(batchWithFalseLength())) },
 			},
 			attack{
-				name:        "10 MiB of zeros in 10 KiB of gzip, as records",
+				name:        "valid record of 10 MiB in 10 KiB of gzip",
 				listener:    "PLAINTEXT",
 				connections: stage.Scale(connections),
 				closeReason: "client_closed",
-				run:         func(a *attackConn) error { return a.roundTrip(produceRequest(gzipBomb())) },
+				extraGrowth: bombGrowth,
+				run:         func(a *attackConn) error { return a.roundTrip(produceRequest(bomb)) },
 			},
 		)
 	}, SpecTimeout(stage.Within(4*time.Minute)))
