@@ -45,6 +45,8 @@ type Broker struct {
 	kernel  KernelSource // nil if kernel accounting is off
 	created time.Time
 
+	closeLog func() // makes log drop all later records
+
 	// opens a slow kernel source; if it is not nil, New calls it and stores the result in the kernel field
 	openKernel func() (KernelSource, error)
 	startCtx   context.Context //nolint:containedctx // the context given to WithStart, which is used only during New
@@ -102,7 +104,8 @@ func WithKernelFrom(open func() (KernelSource, error)) Option {
 // WithStart makes [New] stop waiting for a remote engine or metadata log when ctx ends.
 func WithStart(ctx context.Context) Option { return func(b *Broker) { b.startCtx = ctx } }
 
-// WithLog sets the broker's logger. By default the broker logs nothing.
+// WithLog sets the broker's logger, which gets no record after a shutdown has completed.
+// By default the broker logs nothing.
 func WithLog(log *slog.Logger) Option { return func(b *Broker) { b.log = log } }
 
 // New creates a broker. It locks and reads the data directory and binds every listener, but no client is served until
@@ -116,8 +119,10 @@ func New(cfg *Config, opts ...Option) (*Broker, error) {
 	for _, o := range opts {
 		o(b)
 	}
+	b.log, b.closeLog = closableLog(b.log)
 	b.panics = panics.New(b.log)
 	if err := b.open(); err != nil {
+		defer b.closeLog()
 		return nil, errors.Join(err, b.close(context.Background()))
 	}
 	return b, nil
@@ -516,6 +521,7 @@ func (b *Broker) shutdown(ctx context.Context) error {
 		go func() {
 			b.closeErr = b.close(ctx)
 			b.log.Info("shut down completed")
+			b.closeLog()
 			close(b.stopped)
 		}()
 	})

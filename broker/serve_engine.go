@@ -49,6 +49,9 @@ func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+	log, closeLog := closableLog(cfg.Log)
+	defer closeLog()
+	cfg.Log = log
 	properties, syncWrites, err := extractFlushInterval(cfg.Properties)
 	if err == nil {
 		err = engine.CheckBrokerConfigs(properties)

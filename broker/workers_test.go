@@ -9,6 +9,19 @@ import (
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
+// longPollRequest returns a Fetch request that waits a minute for the first record of a topic.
+func longPollRequest(topic string) *kmsg.FetchRequest {
+	fetch := kmsg.NewPtrFetchRequest()
+	fetch.Version = 12
+	fetch.MaxWaitMillis = 60_000
+	fetch.MinBytes = 1
+	fetch.MaxBytes = 1 << 20
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.PartitionMaxBytes = 1 << 20
+	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	return fetch
+}
+
 // The broker has one I/O thread. A Fetch request that waits for records must not occupy it.
 func TestALongPollHoldsNoWorker(t *testing.T) {
 	t.Parallel()
@@ -18,15 +31,7 @@ func TestALongPollHoldsNoWorker(t *testing.T) {
 	operator := dial(t, b.Addr("PLAINTEXT"))
 	roundTrip[*kmsg.MetadataResponse](operator, autoCreateRequest("quiet"))
 	for range 10 {
-		fetch := kmsg.NewPtrFetchRequest()
-		fetch.Version = 12
-		fetch.MaxWaitMillis = 60_000
-		fetch.MinBytes = 1
-		fetch.MaxBytes = 1 << 20
-		p := kmsg.NewFetchRequestTopicPartition()
-		p.PartitionMaxBytes = 1 << 20
-		fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "quiet", Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-		dial(t, b.Addr("PLAINTEXT")).send(fetch)
+		dial(t, b.Addr("PLAINTEXT")).send(longPollRequest("quiet"))
 	}
 	testenv.Eventually(t, "all eleven are connected", func() bool { return len(listConnections(operator, nil, nil, nil).Connections) == 11 })
 	for range 20 {
