@@ -1,4 +1,4 @@
-package lab
+package e2e
 
 import (
 	"context"
