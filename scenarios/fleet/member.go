@@ -48,6 +48,7 @@ type member struct {
 	state        memberState
 	waitingSince time.Time // when the member began, or will begin, to wait for a connection
 	client       *client   // the current attempt or connection; nil between connections
+	attemptedAt  time.Time // when that attempt began
 	target       Target
 	doubtedAt    time.Time // when [Population.Doubt] marked the connection; zero if it is not in doubt
 	sentAt       time.Time // when the request in flight was sent; zero if there is none
@@ -179,6 +180,7 @@ func (m *member) newClient(ctx context.Context, target Target) (*client, error) 
 	m.update(func(t *Tally) {
 		t.Counts[CountAttempts]++
 		m.client = c
+		m.attemptedAt = time.Now()
 		m.target = target
 		m.doubtedAt = time.Time{}
 		m.sampledPhase = ""

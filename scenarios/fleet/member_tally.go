@@ -119,7 +119,8 @@ func (m *member) countResponse(tally *Tally, summary *responseSummary) {
 	}
 	m.addResponse(tally, sent, summary)
 	m.answered = m.answered || !sent.Before(m.population.successesFrom)
-	m.failing = summary.code != 0 && !isRetriable(summary.code)
+	resetsOffset := summary.code == kerr.OffsetOutOfRange.Code // a library then fetches again
+	m.failing = summary.code != 0 && !isRetriable(summary.code) && !resetsOffset
 	if m.failing {
 		tally.Health.Rejected++
 	}
@@ -268,6 +269,7 @@ func (m *member) addConnectionToTally(tally *Tally, now time.Time) {
 	if m.client == nil {
 		return
 	}
+	tally.Health.NoteAttempt(m.attemptedAt)
 	if !m.doubtedAt.IsZero() {
 		tally.Doubted++
 	}

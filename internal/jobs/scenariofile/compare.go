@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
@@ -15,6 +16,7 @@ func compare(runs []*Result) report.Table {
 	keys, _ := runs[0].heading()
 	t := report.Table{Name: "Comparison of " + runs[0].File, Columns: []string{keys}}
 	outcomes := []string{"result"}
+	unchecked := []string{"not checked"}
 	steps := 0
 	for _, r := range runs {
 		_, values := r.heading()
@@ -24,10 +26,14 @@ func compare(runs []*Result) report.Table {
 			outcome += ", with libraries"
 		}
 		outcomes = append(outcomes, outcome)
+		unchecked = append(unchecked, strconv.Itoa(len(r.Unchecked)))
 		steps = max(steps, len(r.Steps))
 	}
 	for i := range steps {
 		t.Rows = append(t.Rows, stepRows(runs, i)...)
+	}
+	if slices.ContainsFunc(runs, func(r *Result) bool { return len(r.Unchecked) > 0 }) {
+		t.Rows = append(t.Rows, unchecked)
 	}
 	t.Rows = append(t.Rows, outcomes)
 	return t

@@ -17,8 +17,7 @@ func (r *run) finish(ctx context.Context) (verdict.Outcome, string) {
 	if err := r.awaitEvidence(ctx); err != nil {
 		return verdict.Inconclusive, fmt.Sprintf("%s: after the last step: %v", r.Result.File, err)
 	}
-	r.Result.Unchecked = slices.Concat(r.ledger.Unchecked(), r.unstarted(), r.groups().NotWorkingAfter(r.planned),
-		unread, r.plan.Unapplied)
+	r.Result.Unchecked = slices.Concat(r.ledger.Unchecked(), r.unstarted(), unread, r.plan.Unapplied)
 	r.Result.AfterLastChange = r.ledger.Reach()
 	if !r.options.Strict || len(r.Result.Unchecked) == 0 {
 		return verdict.Passed, ""
@@ -31,7 +30,7 @@ func (r *run) finish(ctx context.Context) (verdict.Outcome, string) {
 // awaitEvidence watches the clients for a moment after the last step, which may have ended as soon as the clients were
 // connected, before each client had a response.
 func (r *run) awaitEvidence(ctx context.Context) error {
-	limit := min(r.ledger.RecoveryTimeout(), r.planned.Timeout)
+	limit := min(r.ledger.RecoveryTimeout(), max(r.planned.Timeout, settleTime))
 	if limit == 0 {
 		return nil
 	}

@@ -46,6 +46,9 @@ type Details struct {
 	// Postponed is how many clients without an application are throttled for longer than the time between two
 	// requests, or have left records unread in their latest fetch.
 	Postponed int
+	// OldestAttempt is when the oldest connection or attempt that has not ended began. It is zero if there is none, and
+	// for a library, which does not tell.
+	OldestAttempt time.Time
 	// Oldest is the operation that has been waiting longest, among the applications that do not work.
 	Oldest Operation
 	// Problem is the latest error or warning since the request of Oldest last succeeded.
@@ -94,6 +97,7 @@ func (d *Details) Extend(later *Details) {
 	d.Unused = later.Unused
 	d.Failing = later.Failing
 	d.Postponed = later.Postponed
+	d.OldestAttempt = later.OldestAttempt
 	d.Oldest = later.Oldest
 	d.Problem = later.Problem
 	d.addEvents(later)
@@ -110,6 +114,7 @@ func (d *Details) Add(other *Details) {
 	d.Unused += other.Unused
 	d.Failing += other.Failing
 	d.Postponed += other.Postponed
+	d.NoteAttempt(other.OldestAttempt)
 	if other.Oldest.Wait > d.Oldest.Wait {
 		d.Oldest = other.Oldest
 		d.Problem = other.Problem
@@ -131,6 +136,14 @@ func (d *Details) ForgetResponses() {
 func (d *Details) NoteResponse(began time.Time) {
 	if began.After(d.LastAnswered) {
 		d.LastAnswered = began
+	}
+}
+
+// NoteAttempt records a connection or attempt that began at this time, and has not ended. It ignores the zero time.
+func (d *Details) NoteAttempt(began time.Time) {
+	isOlder := d.OldestAttempt.IsZero() || began.Before(d.OldestAttempt)
+	if isOlder && !began.IsZero() {
+		d.OldestAttempt = began
 	}
 }
 

@@ -25,7 +25,9 @@ type untriedChange struct {
 	needs plan.Needs // what is left to do; the zero value once the group has met the change
 	// applies is set for a changed setting. Any other change, such as an outage, applies once the group runs.
 	applies bool
-	checked bool // a condition has passed since the group met the change
+	// wasLockedOut is set if the group had no connection before the step. It may then connect while the action still runs.
+	wasLockedOut bool
+	checked      bool // a condition has passed since the group met the change
 
 	// awaitsLogin is set for a change of a certificate, trust or password, until a step in which an attempt has met it.
 	awaitsLogin bool
@@ -41,6 +43,7 @@ func (l *Ledger) noteChange() {
 		spec := &l.plan.File.Scenario.Clients[i]
 		if needs, ok := l.plan.NeedsOf(l.step, spec); ok {
 			change := &untriedChange{step: l.step, since: time.Now(), needs: needs}
+			change.wasLockedOut = l.wasLockedOut(spec.Name)
 			isSetting := !change.isMet() && !needs.LostBootstrap && !l.step.Does.Connects
 			change.applies = isSetting || l.step.After.Group(spec.Name).Running
 			if tally := l.Tallies[spec.Name]; tally != nil && slices.Contains(l.step.Affected, spec.Name) {
@@ -91,6 +94,19 @@ func (l *Ledger) noteNewConnections() {
 				c.needs.Brokers = slices.DeleteFunc(c.needs.Brokers, l.step.IsAbout)
 				c.needs.Reconnects = c.needs.Reconnects && len(c.needs.Brokers) > 0
 			}
+		}
+	}
+}
+
+// noteReconnects records the changes on brokers that a group has met because none of its connections is older.
+func (l *Ledger) noteReconnects(period *Group) {
+	if period.stopped || period.GaveUp > 0 || period.established() == 0 {
+		return
+	}
+	for _, c := range l.untried[period.Spec.Name] {
+		hasOnlyNewConnections := c.wasLockedOut || period.Health.OldestAttempt.After(c.since)
+		if hasOnlyNewConnections && len(c.needs.Brokers) > 0 {
+			c.needs.Reconnects = false
 		}
 	}
 }
@@ -146,6 +162,7 @@ func (l *Ledger) Pass(results []CheckResult) {
 	l.forgetTried(passed)
 	l.judgeHarms(passed, passedResults)
 	l.judgeAnswers(passed)
+	l.judgeService(passed)
 	for _, g := range l.Groups() {
 		l.history(g.Spec.Name).endStep(g, l.step.Number)
 	}
@@ -176,9 +193,12 @@ func (l *Ledger) forgetTried(passed []topology.Check) {
 }
 
 // RecoveryTimeout returns how long the running groups may need to show that they are unharmed. Only groups with an
-// untried change or an unanswered client that a passed condition has already covered count. Without such a group, it
-// returns 0.
+// untried change or an unanswered client that a passed condition has already covered count, and groups whose clients
+// are still connecting. Without such a group, it returns 0.
 func (l *Ledger) RecoveryTimeout() (wait time.Duration) {
+	if slices.ContainsFunc(l.Groups(), (*Group).awaitsService) {
+		wait = condition.Overdue
+	}
 	for group := range l.histories {
 		isChecked := slices.ContainsFunc(l.untried[group], func(c *untriedChange) bool { return c.checked })
 		isConnecting := l.answers[group].unchecked != "" && !l.answers[group].isNotDue

@@ -174,3 +174,29 @@ func TestTheChecksOfAnExitAreNotTakenForConditions(t *testing.T) {
 		t.Errorf("unchecked = %q, want the group, whose only condition had no evidence", got)
 	}
 }
+
+func TestAGroupWithoutAnOlderConnectionHasMetAChange(t *testing.T) {
+	const app = "app: java-producer, topic: t, " + scramLogin
+	const lockedOut = "{for: 1s, assert: {connected: 0}}, "
+	for _, c := range []struct {
+		group, steps, letters string
+		age                   time.Duration // of the oldest connection
+		isMet                 bool
+	}{
+		{producer, lowLimit, "ss", 0, true},
+		{producer, lowLimit, "ss", time.Hour, false},
+		{producer, lowLimit, "ws", time.Hour, false}, // it was admitted under the old limit
+		{producer, lockedOut + lowLimit, "sks", time.Hour, true},
+		{producer, lockedOut + "{for: 1s}, " + lowLimit, "skss", time.Hour, false},
+		{app, "{password: {alice: x}}", "ss", 0, true},
+		{app, "{use-password: {a: x}}", "ss", 0, false}, // an application keeps its own credentials
+	} {
+		l := ledgerAfter(t, c.group, c.steps, c.letters)
+		period := periodOf('s')
+		period.Health.NoteAttempt(time.Now().Add(time.Millisecond - c.age))
+		l.Add(Tallies{"a": period})
+		if got := l.untried["a"][0].isMet(); got != c.isMet {
+			t.Errorf("%+v: isMet = %t", c, got)
+		}
+	}
+}

@@ -18,7 +18,8 @@ import (
 //
 // Harm comes in stretches. A stretch lasts until the end of a step at which its group has recovered. A passed condition
 // that expects the harm covers the whole stretch. A fault that the file injects covers the rest of it, except for
-// denials. An upper bound covers only the events that it has counted.
+// denials and for requests that a broker is known to have refused. An upper bound covers only the events that it has
+// counted.
 
 // harmKind is a kind of harm. Each kind has its own stretches, because expecting one says nothing about the others.
 type harmKind int
@@ -66,8 +67,9 @@ type stretch struct {
 	from      *plan.Step // the step of the first of them
 	lastError string
 	expected  bool
-	inStep    int // how many of count are from the current step
-	excused   int // how many further events a fault explains
+	inStep    int  // how many of count are from the current step
+	hasFault  bool // a step has injected one
+	excused   int  // how many further events that fault explains
 }
 
 // harmLog is the harm to one group.
@@ -97,8 +99,13 @@ func (l *Ledger) beginHarms() {
 		for kind := range harmKinds {
 			log.current[kind].inStep = 0
 		}
-		switch s := &log.current[failures]; {
-		case !l.step.After.Group(c.Name).Running || !l.plan.Interrupts(l.step, c):
+		if !l.step.After.Group(c.Name).Running || !l.plan.Interrupts(l.step, c) {
+			continue
+		}
+		s := &log.current[failures]
+		s.hasFault = true
+		switch {
+		case failsOnlyByRefusal(c):
 		case c.Acks == "0": // its denials are dropped connections too, and a fault drops each connection once
 			s.excused += c.Count * dropsPerClient(l.step)
 		default:
@@ -106,6 +113,10 @@ func (l *Ledger) beginHarms() {
 		}
 	}
 }
+
+// failsOnlyByRefusal reports whether a group's failures are all responses that no library would retry. Neither a fault
+// nor a lack of connections explains those.
+func failsOnlyByRefusal(c *topology.Clients) bool { return c.App == nil && c.Acks != "0" }
 
 // dropsPerClient returns how many connections a fault can cost a client that has one at a time.
 func dropsPerClient(fault *plan.Step) int {
@@ -137,7 +148,7 @@ func (l *Ledger) noteHarm(period *Group, now time.Time) {
 		s.inStep += n
 		s.lastError = period.LastError
 	}
-	isInOutage := log.current[failures].excused > 0 && !period.hasRecovered()
+	isInOutage := log.current[failures].hasFault && !period.hasRecovered()
 	needsMore := period.HidesThrottling() && !isInOutage && l.plan.ExceedsQuota(l.step.After, period.Spec)
 	if period.isLate() && (period.WasThrottled() || needsMore) {
 		log.behindAt = now
@@ -168,7 +179,11 @@ func (l *Ledger) judgeHarms(passed []topology.Check, results []CheckResult) {
 		log := l.harmOf(g.Spec.Name)
 		for kind := range harmKinds {
 			s := &log.current[kind]
-			s.expected = s.expected || all.anyExpects(passed, kind.expectedBy(), g)
+			metrics := kind.expectedBy()
+			if kind == failures && failsOnlyByRefusal(g.Spec) {
+				metrics = denials.expectedBy()
+			}
+			s.expected = s.expected || all.anyExpects(passed, metrics, g)
 			tolerated := 0
 			for i := range passed {
 				c := &passed[i]

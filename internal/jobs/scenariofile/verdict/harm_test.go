@@ -14,16 +14,20 @@ import (
 // periodOf returns what one client sees in a step of 20 requests. The letters are: s for served, d for denied, e for
 // errors, 1 for one error and then success, b for throttled and behind, t for only throttled, u for no response yet,
 // f for one error at the end, x for a dropped connection, k for kept out, and l for late without a throttle time.
+// Further, r is for errors that a library would retry, g for given up, and w for a wait that has just begun.
 func periodOf(letter rune) *fleet.Tally {
 	t := fleet.NewTally()
 	t.Started, t.Requests, t.Connected, t.Working = true, true, 1, 1
 	t.Counts[fleet.CountResponses] = 20
 	t.Finished[fleet.DelayLatency] = make([]time.Duration, 20)
 	switch letter {
-	case 'd', 'e':
+	case 'd', 'e', 'r':
 		t.Working = 0
 		t.Counts[fleet.CountErrors] = 20
 		t.Health = health.Details{Failing: 1, Rejected: 20}
+		if letter == 'r' {
+			t.Health = health.Details{}
+		}
 		if letter == 'd' {
 			t.Counts[fleet.CountDenied] = 20
 		}
@@ -42,8 +46,12 @@ func periodOf(letter rune) *fleet.Tally {
 	case 'x':
 		t.Counts = counts{fleet.CountDropped: 1}
 		t.Unconfirmed = 1
-	case 'k':
+	case 'k', 'w':
 		t.Connected, t.Working, t.Waiting, t.Health.Unserved = 0, 0, 1, 1
+		t.Counts[fleet.CountRefused] = 1
+		t.Pending[fleet.AdmissionLatency] = []time.Duration{map[rune]time.Duration{'k': time.Minute}[letter]}
+	case 'g':
+		t.Connected, t.Working, t.GaveUp, t.Counts[fleet.CountDropped] = 0, 0, 1, 1
 	case 'u':
 		t.Working, t.Undecided, t.Health.Unanswered = 0, 1, 1
 		t.Counts = counts{}
@@ -109,11 +117,11 @@ func TestHarmIsUncheckedUnlessTheFileExpectsItsStretch(t *testing.T) {
 		{[]string{assert("errors: 0")}, "s1", 1},
 		{[]string{"{restart: b}"}, "es", 1},
 		{[]string{"{restart: b, for: 1s, assert: {errors: '< 5'}}"}, "f1", 1},
-		{[]string{"{kill: b}", "{start: b}", wait, wait}, "seees", 0},
-		{[]string{"{restart: b}", wait, wait}, "sese", 1},
+		{[]string{"{kill: b}", "{start: b}", wait, wait}, "srrrs", 0},
+		{[]string{"{restart: b}", wait, wait}, "srse", 1},
 		{[]string{"{restart: b}", wait}, "sds", 1},
 		{[]string{"{restart: c}", wait}, "ses", 1}, // another cluster
-		{[]string{"{cut: [dc, b]}", "{heal: [dc, b]}", wait}, "sues", 0},
+		{[]string{"{cut: [dc, b]}", "{heal: [dc, b]}", wait}, "surs", 0},
 		{[]string{wait}, "sb", 1},
 		{[]string{wait}, "st", 0},
 		{[]string{assert("throttled: '> 0'"), wait}, "sbb", 0},
@@ -224,6 +232,18 @@ func TestAFaultExplainsOneDropOfEachProducerWithoutAcks(t *testing.T) {
 		l := ledgerAfter(t, producer+", acks: 0", c.steps, c.letters)
 		if got := l.unexpectedHarm(l.Groups()[0]); len(got) != c.unchecked {
 			t.Errorf("%+v: harm = %q", c, got)
+		}
+	}
+}
+
+func TestAFaultDoesNotExcuseRecordsThatABrokerRefuses(t *testing.T) {
+	for steps, letters := range map[string]string{
+		"{restart: b}, {for: 1s}, {restart: b}":                      "sees",
+		"{kill: b, until: {connected: 0}}, {start: b}, {restart: b}": "skes",
+	} {
+		l := ledgerAfter(t, producer, steps, letters)
+		if got := l.unexpectedHarm(l.Groups()[0]); len(got) != 1 {
+			t.Errorf("%s: harm = %q, want 1 entry", steps, got)
 		}
 	}
 }

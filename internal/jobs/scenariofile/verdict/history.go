@@ -20,6 +20,7 @@ type History struct {
 	// LoginError is the latest failed TLS handshake or SASL login since then and since the last change of access, or "".
 	LoginError string
 
+	service           service
 	ranFrom, ranUntil time.Time // its latest run, as far as it was observed
 }
 
@@ -55,7 +56,10 @@ func (h *History) add(period *Group, now time.Time) {
 	if h.ranFrom.IsZero() {
 		h.ranFrom = now
 	}
-	h.ranUntil = now
+	if period.GaveUp < period.Spec.Count {
+		h.ranUntil = now
+	}
+	h.service.unserved = period.overdue()
 	if period.Counts[fleet.CountFailed] > 0 {
 		h.LoginError = period.LastError
 	}

@@ -95,6 +95,7 @@ func (l *Ledger) Add(later Tallies) {
 	for name, t := range later {
 		period := &Group{Tally: t, Spec: l.plan.Group(name), stopped: l.step.After.Group(name).Disconnected}
 		l.noteAnswers(period)
+		l.noteReconnects(period)
 		l.noteHarm(period, now)
 		l.history(name).add(period, now)
 		l.attempts += t.Counts[fleet.CountAttempts]

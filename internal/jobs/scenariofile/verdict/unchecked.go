@@ -8,7 +8,6 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
-	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // Unchecked describes the harm that no condition has expected, the changes that groups have not tried, and the clients
@@ -26,6 +25,7 @@ func (l *Ledger) Unchecked() []string {
 		var f finding
 		change := l.worstUntried(g.Spec.Name)
 		harm := l.unexpectedHarm(g)
+		harm = append(harm, g.unexpectedlyUnserved()...)
 		lines = append(lines, harm...)
 		switch {
 		case change != nil && change.state() == awaitsRecovery && len(harm) > 0:
@@ -111,10 +111,7 @@ func (c *untriedChange) explain(g *Group) (problem, remedy string) {
 
 // healthyCondition returns the key of a step that waits until the group's clients are served.
 func (g *Group) healthyCondition() string {
-	if g.Spec.App != nil {
-		return "until: {working: 100%}"
-	}
-	return "until: {connected: 100%}"
+	return "until: {" + g.healthMetric() + ": 100%}"
 }
 
 // fullCondition returns the keys of a step that fails on any harm to the group.
@@ -126,21 +123,6 @@ func (g *Group) fullCondition() string {
 		return "for: 5s, assert: {connected: 100%, errors: 0, throttled: 0}"
 	}
 	return "for: 5s, assert: {connected: 100%}"
-}
-
-// NotWorkingAfter describes the applications that do not work after the last step, which has no condition on working.
-func (all Groups) NotWorkingAfter(last *plan.Step) []string {
-	var lines []string
-	for _, g := range all {
-		isChecked := slices.ContainsFunc(slices.Concat(last.Until, last.Assert), func(c topology.Check) bool {
-			return c.Metric.Name == "working" && plan.Covers(&c, g.Spec.Name)
-		})
-		if n := g.NotWorking(); n > 0 && !isChecked {
-			lines = append(lines, fmt.Sprintf("%d of %d applications of group %s, not working at the end; "+
-				"add a condition on %[3]s.working to the last step", n, g.Spec.Count, g.Spec.Name))
-		}
-	}
-	return lines
 }
 
 // UnreadPartitions describes the partitions that no member of a running consumer group reads.

@@ -1,0 +1,151 @@
+package verdict
+
+import (
+	"fmt"
+
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// This file has the rule that clients and applications that are not served at the end are unchecked, unless a condition
+// expects that. For a group that stays disconnected, the end is the last step in which it ran.
+
+// service compares the clients of a group that lack service with what the file expects. A connect resets it.
+type service struct {
+	unserved int // at the latest reading
+	// expected is how many lacked service when a condition last expected that. It falls as they recover.
+	expected int
+	// isCovered is set if a condition of the group's latest step expects or allows the clients that lack service.
+	isCovered bool
+	// isLockedOut is set if that step ended without a connection of the group, as a condition expected.
+	isLockedOut bool
+}
+
+// overdue returns how many applications do not work, or how many clients have given up or are overdue for a connection.
+func (g *Group) overdue() int {
+	switch {
+	case g.Spec.App != nil:
+		return g.NotWorking()
+	case g.stalls():
+		return 0
+	}
+	n := g.GaveUp
+	for _, wait := range g.Pending[fleet.AdmissionLatency] {
+		if wait >= condition.Overdue {
+			n++
+		}
+	}
+	return n
+}
+
+// isConnecting reports whether clients wait for a connection, but not yet long enough to count as unserved.
+func (g *Group) isConnecting() bool {
+	canConnect := g.Spec.App == nil && !g.stopped && !g.stalls()
+	return canConnect && g.GaveUp+g.Waiting > g.overdue()
+}
+
+// healthMetric returns the metric that counts the group's served clients.
+func (g *Group) healthMetric() string {
+	if g.Spec.App != nil {
+		return "working"
+	}
+	return "connected"
+}
+
+// judgeService applies the passed conditions of a step to the running groups.
+func (l *Ledger) judgeService(passed []topology.Check) {
+	all := l.Groups()
+	for _, g := range all {
+		if g.stopped {
+			continue
+		}
+		var isExpected, isAllowed bool
+		for i := range passed {
+			if c := &passed[i]; g.isMeasuredBy(c) {
+				isExpected = isExpected || all.expectsUnserved(c, g)
+				isAllowed = isAllowed || all.allowsUnserved(c, g)
+			}
+		}
+		s := &l.history(g.Spec.Name).service
+		s.isCovered = isExpected || isAllowed
+		s.isLockedOut = isExpected && g.established() == 0
+		if isExpected || g.Lacking() < s.expected {
+			s.expected = g.Lacking()
+		}
+	}
+}
+
+// wasLockedOut reports whether the previous step ended without a connection of a group, as a condition expected.
+func (l *Ledger) wasLockedOut(group string) bool {
+	h := l.histories[group]
+	return h != nil && h.service.isLockedOut
+}
+
+// expectsUnserved reports whether a condition on a group says that clients lack service.
+func (all Groups) expectsUnserved(c *topology.Check, g *Group) bool {
+	switch c.Metric.Name {
+	case "connected", "working":
+		return isFalseAt(c, all.wholeOf(c))
+	case "waiting":
+		return isFalseAt(c, 0)
+	case "dropped", "timeouts": // clients that reconnect should be served again
+		return g.GaveUp > 0 && all.expectsEventsOf(c, g)
+	case "refused", "failed":
+		return all.expectsEventsOf(c, g)
+	case "denied", "errors", "throttled": // these leave other clients connected
+		return g.Spec.App != nil && all.expectsHarm(c, g)
+	}
+	return all.expectsHarm(c, g)
+}
+
+// expectsEventsOf reports whether a condition on a counter would be false without the events of a group.
+func (all Groups) expectsEventsOf(c *topology.Check, g *Group) bool {
+	counter := fleet.Counter(c.Metric.Name)
+	others := all.coveredBy(c).sum(false).Counts[counter] - g.Counts[counter]
+	isComparable := others == 0 || c.Metric.Unit != condition.Share
+	return isComparable && g.Counts[counter] > 0 && isFalseAt(c, float64(others))
+}
+
+// allowsUnserved reports whether a condition is a lower bound on a group's served clients, and still holds.
+//
+// Example: connected: ">= 90%".
+func (all Groups) allowsUnserved(c *topology.Check, g *Group) bool {
+	isLowerBound := c.Metric.Name == g.healthMetric() && isFalseAt(c, 0)
+	allowsSome := c.Value < all.wholeOf(c)
+	return isLowerBound && allowsSome && all.Check("assert", c).Outcome != Failed
+}
+
+// wholeOf returns the value of connected or working if all clients that a condition covers are served.
+func (all Groups) wholeOf(c *topology.Check) float64 {
+	if c.Metric.Unit == condition.Share {
+		return condition.Whole
+	}
+	clients := 0
+	for _, g := range all {
+		if g.isMeasuredBy(c) && !g.stopped && !g.stalls() {
+			clients += g.Spec.Count
+		}
+	}
+	return float64(clients)
+}
+
+func isFalseAt(c *topology.Check, value float64) bool {
+	return c.Check(condition.Exactly(value, "")).Outcome == condition.Failed
+}
+
+// awaitsService reports whether only a wait can tell if clients that no condition accounts for are served.
+func (g *Group) awaitsService() bool {
+	s := g.History.service
+	return g.isConnecting() && !s.isCovered && g.GaveUp+g.Waiting > s.expected
+}
+
+// unexpectedlyUnserved describes the group's clients that are not served at the end, unless the file expects that.
+func (g *Group) unexpectedlyUnserved() []string {
+	s := g.History.service
+	if s.isCovered || s.unserved <= s.expected {
+		return nil
+	}
+	return []string{fmt.Sprintf("%d of %d clients of group %s, not %s at the end; "+
+		"add a condition on %[3]s.%[4]s to the last step in which they run", s.unserved, g.Spec.Count, g.Spec.Name, g.healthMetric())}
+}

@@ -1,0 +1,87 @@
+package verdict
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+func TestClientsAndApplicationsThatAreNotServedAtTheEndAreUnchecked(t *testing.T) {
+	for _, c := range []struct {
+		steps, letters string
+		unchecked      int
+	}{
+		{"{for: 1s}", "ks", 0},
+		{"{for: 1s, assert: {errors: 0}}", "sk", 1},
+		{"{for: 1s, assert: {errors: 0}}", "sg", 1},
+		{"{for: 1s, assert: {HEALTH: '<= 100'}}", "sk", 1},
+		{"{for: 1s, assert: {HEALTH: 0}}", "sk", 0},
+		{"{for: 1s, assert: {refused: '> 0'}}", "sk", 0},
+		{"{for: 1s, assert: {dropped: '> 0'}}", "sg", 0},
+		{"{for: 1s, assert: {dropped: '> 0'}}", "sk", 1},
+		{"{for: 1s, assert: {HEALTH: 0}}, {for: 1s}", "skk", 0},
+		{"{for: 1s, assert: {HEALTH: 0}}, {for: 1s}, {for: 1s}", "sksk", 1},
+		{"{for: 1s, assert: {HEALTH: 0}}, {disconnect: a}, {connect: a, for: 1s}", "skgk", 1},
+		{"{for: 1s}, {disconnect: a}", "skg", 1},
+		{"{for: 1s}, {disconnect: a}", "ssg", 0},
+	} {
+		for group, metric := range map[string]string{producer: "connected", "app: java-producer, topic: t": "working"} {
+			l := ledgerAfter(t, group, strings.ReplaceAll(c.steps, "HEALTH", metric), c.letters)
+			if got := l.Groups()[0].unexpectedlyUnserved(); len(got) != c.unchecked {
+				t.Errorf("%s; %+v: unchecked = %q", group, c, got)
+			}
+		}
+	}
+}
+
+func TestARunWaitsForClientsThatHaveJustBegunToConnect(t *testing.T) {
+	for next, unchecked := range map[rune]int{'s': 0, 'k': 1} {
+		l := ledgerAfter(t, producer, "{for: 1s}", "sw")
+		if l.RecoveryTimeout() == 0 {
+			t.Fatal("RecoveryTimeout = 0, want a wait")
+		}
+		l.Add(Tallies{"a": periodOf(next)})
+		if got := l.Unchecked(); len(got) != unchecked || l.RecoveryTimeout() != 0 {
+			t.Errorf("after %c: unchecked = %q with a wait of %v, want %d and no wait", next, got, l.RecoveryTimeout(), unchecked)
+		}
+	}
+}
+
+func TestALaterStepKeepsOnlyTheNumberOfClientsThatAConditionExpected(t *testing.T) {
+	for _, c := range []struct {
+		condition string
+		gaveUp    []int // of 10, in the step with the condition and then in the next
+		unchecked int
+	}{
+		{"connected = 8", []int{2, 2}, 0},
+		{"connected = 8", []int{2, 3}, 1},
+		{"connected >= 80%", []int{2}, 0},
+		{"connected >= 80%", []int{3}, 1}, // an until that held earlier
+		{"connected >= 1", []int{2, 2}, 1},
+		{"waiting = 0", []int{2}, 1},
+	} {
+		l := ledgerAfter(t, producer, "{for: 1s}", "s")
+		l.plan.Group("a").Count = 10
+		passed := []topology.Check{*parseCheck(t, c.condition)}
+		for _, n := range c.gaveUp {
+			l.Add(Tallies{"a": {Started: true, Connected: 10 - n, GaveUp: n}})
+			l.judgeService(passed)
+			passed = nil
+		}
+		if got := l.Unchecked(); len(got) != c.unchecked {
+			t.Errorf("%+v: unchecked = %q", c, got)
+		}
+	}
+}
+
+func TestRefusalsOfOneGroupDoNotAccountForAnother(t *testing.T) {
+	app := groupOf("busy", &fleet.Tally{Counts: counts{fleet.CountRefused: 2}})
+	flood := groupOf("other", &fleet.Tally{Counts: counts{fleet.CountRefused: 8}})
+	for text, want := range map[string]bool{"refused > 0": false, "refused = 10": true, "busy.refused > 0": true} {
+		if got := (Groups{app, flood}).expectsUnserved(parseCheck(t, text), app); got != want {
+			t.Errorf("expectsUnserved(%s) = %t, want %t", text, got, want)
+		}
+	}
+}
