@@ -29,6 +29,9 @@ type reachedLimit struct {
 
 	counts func(*verdict.Group) bool // reports whether a group's connections count against it
 	note   string                    // a sentence on what else was observed
+
+	since  *plan.Step // from which it has applied to those groups; nil if from the start
+	origin string     // a sentence on that
 }
 
 func (l *reachedLimit) setting() string { return l.key + "=" + l.value }
@@ -165,9 +168,10 @@ func (b *brokerLimits) fullAddresses(clients verdict.Groups) []reachedLimit {
 		}
 		add(a.MaxSetBy, value, addr, isFromThere)
 	}
-	lacksOverride := func(g *verdict.Group) bool { return g.Refused() && !onlyFrom(g, own) }
-	if b.number(kafkalimits.MaxPerIP, 1) == 0 && slices.ContainsFunc(clients, lacksOverride) {
-		add(kafkalimits.MaxPerIP, "0", netip.Addr{}, lacksOverride)
+	for _, g := range clients {
+		if b.number(kafkalimits.MaxPerIP, 1) == 0 && g.Refused() && !onlyFrom(g, own) {
+			add(kafkalimits.MaxPerIP, "0", netip.Addr{}, func(other *verdict.Group) bool { return other.Spec == g.Spec })
+		}
 	}
 	return reached
 }

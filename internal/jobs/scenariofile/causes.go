@@ -3,7 +3,6 @@ package scenariofile
 import (
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -11,36 +10,17 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // This file finds what keeps clients out at the end of a step, and selects what explains the conditions that did not
 // pass. The files causes_*.go each look for some kinds of cause.
 
-// finding is a possible cause.
-type finding struct {
-	verdict.Cause
-
-	// isCertain is set if a lack of CPU time cannot bring it about, as it can a full limit or accept queue.
-	isCertain bool
-	// isWeak is set if it is a cause only for lack of a better one, because it may be harmless or a consequence.
-	isWeak bool
-	// isLasting is set if it harms clients now, however long ago it began.
-	isLasting bool
-}
-
-// rank orders weak findings. Those with the highest rank are the cause.
-func (f *finding) rank() int {
-	if f.isLasting {
-		return math.MaxInt
-	}
-	return f.Step
-}
-
 // newFinding returns a finding whose text has these sentences, without the empty ones. since may be nil.
-func newFinding(kind verdict.CauseKind, by string, harmed verdict.Groups, since *plan.Step, sentences ...string) finding {
+func newFinding(kind verdict.CauseKind, by string, harmed verdict.Groups, since *plan.Step, sentences ...string) verdict.Finding {
 	text := strings.Join(slices.DeleteFunc(sentences, func(s string) bool { return s == "" }), ". ")
-	f := finding{Cause: verdict.Cause{Kind: kind, Groups: harmed.Names(), By: by, Text: textfmt.Printable(text) + "."}}
+	f := verdict.Finding{Cause: verdict.Cause{Kind: kind, Groups: harmed.Names(), By: by, Text: textfmt.Printable(text) + "."}}
 	if since != nil {
 		f.Step = since.Number
 	}
@@ -57,7 +37,7 @@ func stepSentence(s *plan.Step) string {
 
 // causes is what was found at the end of a step.
 type causes struct {
-	findings []finding // the most specific first
+	findings []verdict.Finding // the most specific first
 	// isCertain is false if there are at most full limits and accept queues, which a lack of CPU time causes too.
 	isCertain bool
 	full      []verdict.FullLimit
@@ -86,30 +66,24 @@ func (r *run) findCauses(ctx context.Context, began time.Time) causes {
 	paths, links := r.pathFindings(ctx)
 	limits, full := r.limitFindings(ctx, began)
 	found := slices.Concat(r.denialFindings(ctx), r.loginFindings(), paths, limits, r.quotaFindings(),
-		r.configFindings(), links, r.interruptionFindings(), r.addressFindings())
-	isCertain := slices.ContainsFunc(found, func(f finding) bool { return f.isCertain })
+		r.configFindings(), links, r.interruptionFindings(), r.addressFindings(), r.allowFindings())
+	isCertain := slices.ContainsFunc(found, func(f verdict.Finding) bool { return f.IsCertain })
 	return causes{findings: found, isCertain: isCertain || len(r.descriptors.exhausted) > 0, full: full}
 }
 
-// unmet is a check that did not pass.
-type unmet struct {
-	condition *topology.Check // nil for the check of a program's exit
-	result    *verdict.CheckResult
-}
-
 // unmetChecks returns the checks of the step that are why it did not pass.
-func (r *run) unmetChecks() []unmet {
+func (r *run) unmetChecks() []verdict.Unmet {
 	conditions := slices.Concat(r.planned.Until, r.planned.Assert)
-	var all []unmet
+	var all []verdict.Unmet
 	for i := range r.step.Checks {
 		c := &r.step.Checks[i]
 		if c.Outcome != r.step.Outcome {
 			continue
 		}
-		u := unmet{result: c}
+		u := verdict.Unmet{Result: c}
 		isSame := func(written topology.Check) bool { return written.At.Line == c.Line && written.At.Column == c.Column }
 		if k := slices.IndexFunc(conditions, isSame); k >= 0 {
-			u.condition = &conditions[k]
+			u.Condition = &conditions[k]
 		}
 		all = append(all, u)
 	}
@@ -117,33 +91,19 @@ func (r *run) unmetChecks() []unmet {
 }
 
 // reportCauses gives a step that did not pass the findings that explain it. It returns the texts of the others.
-func (r *run) reportCauses(found []finding) (others []string) {
-	groups := r.groups()
-	checks := r.unmetChecks()
-	if len(checks) == 0 && r.planned.Does.Waits && r.step.Outcome == verdict.Failed { // a program has not ended in time
-		checks = []unmet{{}}
+func (r *run) reportCauses(found []verdict.Finding) (others []string) {
+	failure := verdict.Failure{Plan: r.plan, Groups: r.groups(), Checks: r.unmetChecks()}
+	isProgramLate := len(failure.Checks) == 0 && r.planned.Does.Waits && r.step.Outcome == verdict.Failed
+	if isProgramLate {
+		failure.Checks = []verdict.Unmet{{}}
 	}
-	explains := func(f finding) bool {
-		explainsCheck := func(u unmet) bool { return groups.Explains(&f.Cause, u.condition, u.result) }
-		return f.Kind == verdict.CauseMemory || slices.ContainsFunc(checks, explainsCheck)
+	selected, observed := failure.SelectCauses(found)
+	r.step.CauseDetails = selected
+	for _, c := range selected {
+		r.step.Causes = append(r.step.Causes, c.Text)
 	}
-	hasStrong := false
-	highestRank := 0
-	for _, f := range found {
-		if explains(f) {
-			hasStrong = hasStrong || !f.isWeak
-			highestRank = max(highestRank, f.rank())
-		}
-	}
-	for _, f := range found {
-		isBest := !f.isWeak || !hasStrong && f.rank() == highestRank
-		switch {
-		case isBest && explains(f):
-			r.step.CauseDetails = append(r.step.CauseDetails, f.Cause)
-			r.step.Causes = append(r.step.Causes, f.Text)
-		case !f.isWeak, f.isCertain, f.Kind == verdict.CauseQueue: // it was observed, but is not the cause
-			others = append(others, "also: "+f.Text)
-		}
+	for _, c := range observed {
+		others = append(others, "also: "+c.Text)
 	}
 	return firstLines(others, "findings")
 }
@@ -157,21 +117,25 @@ func firstLines(lines []string, noun string) []string {
 	return append(lines[:most-1:most-1], fmt.Sprintf("and %d more %s", len(lines)-most+1, noun))
 }
 
-// withoutCause says that nothing explains the failed conditions, and what has changed since their clients were served.
+// withoutCause says that nothing explains the failed conditions, and what has changed since their clients last connected.
+// Connections that were open can survive a change that keeps new ones out.
 func (r *run) withoutCause() []string {
-	checks := slices.DeleteFunc(r.unmetChecks(), func(u unmet) bool { return u.condition == nil })
+	checks := slices.DeleteFunc(r.unmetChecks(), func(u verdict.Unmet) bool { return u.Condition == nil })
 	if r.step.Outcome != verdict.Failed || len(checks) == 0 || len(r.step.Causes) > 0 {
 		return nil
 	}
 	lines := []string{"no cause was found: no denial, failed login, limit, quota or lost path explains this"}
-	servedIn := r.planned.Number - 1
+	connectedIn := r.planned.Number - 1
 	for _, g := range r.groups() {
-		if slices.ContainsFunc(checks, func(u unmet) bool { return plan.Covers(u.condition, g.Spec.Name) }) {
-			servedIn = min(servedIn, g.History.ServedIn)
+		counts := func(u verdict.Unmet) bool {
+			return u.Condition.Metric.Prefix != condition.GroupPrefix || plan.Covers(u.Condition, g.Spec.Name)
+		}
+		if slices.ContainsFunc(checks, counts) {
+			connectedIn = min(connectedIn, g.History.ConnectedIn)
 		}
 	}
 	var changes []string
-	for i := r.planned.Number - 1; i >= servedIn; i-- {
+	for i := r.planned.Number - 1; i >= connectedIn; i-- {
 		if s := &r.plan.Steps[i]; !s.Does.KeepsResponses {
 			changes = append(changes, fmt.Sprintf("a recent change: step %d %s", s.Number, s.Change()))
 		}

@@ -18,7 +18,7 @@ var (
 )
 
 // configFindings names the broker configs that the clients' errors and the brokers' close reasons stand for.
-func (r *run) configFindings() []finding {
+func (r *run) configFindings() []verdict.Finding {
 	const libraryLimit = 1_000_000 // bytes; librdkafka refuses a larger record itself, in the broker's words
 	hasLargeRecords := func(g *verdict.Group) bool {
 		mayBeOwnLimit := g.Spec.RecordSize >= libraryLimit && strings.Contains(g.Reported(), "size too large")
@@ -37,7 +37,7 @@ func (r *run) configFindings() []finding {
 }
 
 // errorFindings names a topic or group config, if some groups have its error. Behind proxies it is Kafka's.
-func (r *run) errorFindings(key, verb string, hasError func(*verdict.Group) bool) []finding {
+func (r *run) errorFindings(key, verb string, hasError func(*verdict.Group) bool) []verdict.Finding {
 	harmed := r.groups().Where(hasError)
 	if len(harmed) == 0 {
 		return nil
@@ -47,32 +47,40 @@ func (r *run) errorFindings(key, verb string, hasError func(*verdict.Group) bool
 		broker = kafka[0]
 	}
 	f := r.configFinding(broker.Name, key, verb, harmed)
-	f.isCertain = true
-	return []finding{f}
+	f.IsCertain = true
+	return []verdict.Finding{f}
 }
 
-// closeFindings names the config behind a close reason, if some of the groups that it can hit were dropped.
-func (r *run) closeFindings(key, reason string, canHit func(*verdict.Group) bool) []finding {
-	harmed := r.groups().Where(func(g *verdict.Group) bool { return canHit(g) && g.Counts[fleet.CountDropped] > 0 })
-	if len(harmed) == 0 || r.closes.counts[reason] == 0 {
-		return nil
-	}
-	broker := harmed[0].Spec.Broker
-	if closing := r.closes.brokers[reason]; !slices.Contains(closing, broker) {
-		broker = slices.Min(closing)
-	}
-	f := r.configFinding(broker, key, "lost connections to", harmed)
-	f.isCertain = reason != "idle" // a lack of CPU time can make a connection idle
+// closeFindings names the config behind a close reason, if some of the groups that it can hit were dropped. Brokers do
+// not count their reasons by group. If several groups have lost connections, the reason must account for all drops.
+func (r *run) closeFindings(key, reason string, canHit func(*verdict.Group) bool) []verdict.Finding {
+	closing := r.closes.brokers[reason]
+	closed := r.groups().Where(func(g *verdict.Group) bool {
+		usesBroker := slices.ContainsFunc(closing, func(name string) bool { return r.plan.DependsOn(g.Spec, name) })
+		return usesBroker && g.Counts[fleet.CountDropped]+g.Counts[fleet.CountRefused] > 0
+	})
+	harmed := closed.Where(func(g *verdict.Group) bool { return canHit(g) && g.Counts[fleet.CountDropped] > 0 })
 	drops := 0
 	for _, g := range harmed {
 		drops += g.Counts[fleet.CountDropped]
 	}
-	f.isWeak = slices.ContainsFunc(harmed, func(g *verdict.Group) bool { return r.plan.Interrupts(r.planned, g.Spec) })
-	f.isLasting = 2*r.closes.counts[reason] >= drops
-	return []finding{f}
+	accountsForAll := len(r.closes.counts) == 1 && r.closes.counts[reason] >= drops
+	if len(harmed) == 0 || len(closed) > 1 && !accountsForAll {
+		return nil
+	}
+	broker := harmed[0].Spec.Broker
+	if !slices.Contains(closing, broker) {
+		broker = slices.Min(closing)
+	}
+	f := r.configFinding(broker, key, "lost connections to", harmed)
+	f.Brokers = closing
+	f.IsCertain = reason != "idle" // a lack of CPU time can make a connection idle
+	f.IsWeak = slices.ContainsFunc(harmed, func(g *verdict.Group) bool { return r.plan.Interrupts(r.planned, g.Spec) })
+	f.IsLasting = 2*r.closes.counts[reason] >= drops
+	return []verdict.Finding{f}
 }
 
-func (r *run) configFinding(broker, key, verb string, harmed verdict.Groups) finding {
+func (r *run) configFinding(broker, key, verb string, harmed verdict.Groups) verdict.Finding {
 	setting := "the default of " + key
 	if value := r.state.Node(broker).Config(key); value != "" {
 		setting = key + "=" + value

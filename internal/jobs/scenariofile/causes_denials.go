@@ -59,7 +59,7 @@ func (r *run) loggedDenials(ctx context.Context, broker string) []acl.Query {
 }
 
 // denialFindings names who was denied what, and by which ACL.
-func (r *run) denialFindings(ctx context.Context) []finding {
+func (r *run) denialFindings(ctx context.Context) []verdict.Finding {
 	groups := r.groups()
 	var requests []denial.Request
 	callers := r.callers(groups)
@@ -73,7 +73,7 @@ func (r *run) denialFindings(ctx context.Context) []finding {
 			requests = append(requests, r.unloggedRequests(g.Spec)...)
 		}
 	}
-	var found []finding
+	var found []verdict.Finding
 	for _, d := range denial.Explain(r.plan, r.planned, requests) {
 		harmed := groups.Where(func(g *verdict.Group) bool { return slices.Contains(d.Groups, g.Spec.Name) })
 		who := ""
@@ -83,6 +83,34 @@ func (r *run) denialFindings(ctx context.Context) []finding {
 		}
 		found = append(found, newFinding(verdict.CauseACL, d.Permission, harmed, d.Step,
 			append([]string{d.Caller + who + " " + d.What}, d.Details...)...))
+	}
+	return found
+}
+
+// allowFindings names what still allows the groups that a failed condition expects to be denied. A condition on another
+// metric than denied expects that only if the latest change revokes a permission.
+func (r *run) allowFindings() []verdict.Finding {
+	change := r.plan.Latest(r.planned, func(s *plan.Step) bool { return !s.Does.KeepsResponses })
+	hasRevoked := change != nil && len(change.Revocations()) > 0
+	checks := r.unmetChecks()
+	groups := r.groups().Where(func(g *verdict.Group) bool {
+		wasAllowed := g.Counts[fleet.CountResponses] > g.Counts[fleet.CountErrors]
+		return wasAllowed && slices.ContainsFunc(checks, func(u verdict.Unmet) bool {
+			return u.ExpectsDenials() && plan.Covers(u.Condition, g.Spec.Name) && (hasRevoked || u.Condition.Metric.Name == "denied")
+		})
+	})
+	var requests []denial.Request
+	for _, g := range groups {
+		requests = append(requests, r.unloggedRequests(g.Spec)...)
+	}
+	var found []verdict.Finding
+	for _, d := range denial.ExplainAllowed(r.plan, r.planned, requests) {
+		allowed := groups.Where(func(g *verdict.Group) bool { return slices.Contains(d.Groups, g.Spec.Name) })
+		what := d.Caller + " (" + allowed.Title() + ") " + d.What
+		f := newFinding(verdict.CauseAllow, d.Permission, allowed, d.Step, append([]string{what}, d.Details...)...)
+		f.IsWeak = true // it is no harm, and so not worth a line unless it is the cause
+		f.IsLasting = true
+		found = append(found, f)
 	}
 	return found
 }

@@ -19,7 +19,7 @@ import (
 
 // limitFindings names the connection limits and rates that were reached, and then the full accept queues. It also
 // returns the slots of the full limits.
-func (r *run) limitFindings(ctx context.Context, began time.Time) ([]finding, []verdict.FullLimit) {
+func (r *run) limitFindings(ctx context.Context, began time.Time) ([]verdict.Finding, []verdict.FullLimit) {
 	r.sampleBrokers(ctx)
 	groups := r.groups()
 	var window time.Duration
@@ -41,12 +41,17 @@ func (r *run) limitFindings(ctx context.Context, began time.Time) ([]finding, []
 	return found, fullLimits(brokers, groups)
 }
 
-// describeLimits returns one finding for each setting, however many brokers and addresses have reached it.
-func (r *run) describeLimits(reached []reachedLimit) []finding {
-	var found []finding
+// describeLimits returns one finding for each setting and its step, however many brokers and addresses have reached it.
+func (r *run) describeLimits(reached []reachedLimit) []verdict.Finding {
+	var found []verdict.Finding
+	for i := range reached {
+		reached[i].since, reached[i].origin = r.originOfLimit(&reached[i])
+	}
 	for len(reached) > 0 {
 		first := reached[0]
-		isSame := func(l reachedLimit) bool { return l.setting() == first.setting() && l.listener == first.listener }
+		isSame := func(l reachedLimit) bool {
+			return l.setting() == first.setting() && l.listener == first.listener && l.since == first.since
+		}
 		same := slices.DeleteFunc(slices.Clone(reached), func(l reachedLimit) bool { return !isSame(l) })
 		found = append(found, r.limitFinding(same))
 		reached = slices.DeleteFunc(reached, isSame)
@@ -54,19 +59,24 @@ func (r *run) describeLimits(reached []reachedLimit) []finding {
 	return found
 }
 
-func (r *run) limitFinding(same []reachedLimit) finding {
+func (r *run) limitFinding(same []reachedLimit) verdict.Finding {
 	l := &same[0]
 	users := r.groups().Where(func(g *verdict.Group) bool {
 		return slices.ContainsFunc(same, func(l reachedLimit) bool { return r.plan.DependsOn(g.Spec, l.broker) && l.counts(g) })
 	})
 	harmed := users.Where(func(g *verdict.Group) bool {
+		if l.kind == verdict.CauseRate {
+			return g.Counts[fleet.CountAttempts]+g.Counts[fleet.CountOpened]+g.Lacking() > 0
+		}
 		waits := g.Lacking() > 0 || l.isPerAddress // an address at its limit is refused instead
-		return l.kind == verdict.CauseRate || waits && g.LacksConnections()
+		return waits && g.LacksConnections()
 	})
 	demand := l.note
 	fits := false
 	if needed := connectionDemand(users, l); l.kind == verdict.CauseLimit && needed > 0 {
-		demand = describeDemand(users, needed)
+		if !r.useOtherBrokers(users, l.broker) {
+			demand = describeDemand(users, needed)
+		}
 		fits = needed <= l.slots() // then something else holds its slots, as a rate does
 	}
 	what := fmt.Sprintf("%s is reached %s", l.setting(), placeOf(same))
@@ -77,16 +87,23 @@ func (r *run) limitFinding(same []reachedLimit) finding {
 		verb := map[bool]string{true: "had to wait", false: "could not connect"}[l.kind == verdict.CauseRate]
 		what = fmt.Sprintf("%s %s: %s", harmed.Who(), verb, what)
 	}
-	since, origin := r.originOf(l.broker, l.key)
-	if since != nil {
-		origin = setBy(since)
+	f := newFinding(l.kind, l.key, harmed, l.since, what, demand, l.origin)
+	for i := range same {
+		f.Brokers = append(f.Brokers, same[i].broker)
 	}
-	f := newFinding(l.kind, l.key, harmed, since, what, demand, origin)
 	othersMayHoldSlots := len(r.named) > 0 || r.vanished || len(r.groups()) == 0 // programs, or clients that have vanished
 	mayBeFilledByOthers := l.kind == verdict.CauseLimit && othersMayHoldSlots
-	f.isCertain = l.kind == verdict.CauseRate || l.isPerAddress || mayBeFilledByOthers
-	f.isWeak = l.kind == verdict.CauseQueue || fits
+	f.IsCertain = l.kind == verdict.CauseRate || l.isPerAddress || mayBeFilledByOthers
+	f.IsWeak = l.kind != verdict.CauseLimit || fits // clients that something else keeps out fill queues and exceed rates
+	f.IsLasting = l.kind == verdict.CauseRate
 	return f
+}
+
+// useOtherBrokers reports whether some of the groups' connections may go to another broker than this one.
+func (r *run) useOtherBrokers(groups verdict.Groups, broker string) bool {
+	return slices.ContainsFunc(r.lab.ClientBrokers(), func(name string) bool {
+		return name != broker && slices.ContainsFunc(groups, func(g *verdict.Group) bool { return r.plan.DependsOn(g.Spec, name) })
+	})
 }
 
 // placeOf names the brokers on which a limit is reached, with its listener or its addresses.
@@ -142,33 +159,17 @@ func describeDemand(users verdict.Groups, needed int) string {
 	return fmt.Sprintf("The clients need %s in all", connections)
 }
 
-// originOf returns the step that gave a broker's config its value, or nil, and a sentence on where that is set. The
-// sentence is "" if the scenario does not set the config.
-func (r *run) originOf(broker, key string) (*plan.Step, string) {
-	value := r.state.Node(broker).Config(key)
-	if value == "" {
-		return nil, ""
-	}
-	if since := r.plan.Since(r.planned, func(s *plan.State) bool { return s.Node(broker).Config(key) == value }); since != nil {
-		return since, stepSentence(since)
-	}
-	if place := r.plan.Place(broker, key); place != "" {
-		return nil, "That config is from " + place
-	}
-	return nil, ""
-}
-
 // addressRates names the connection_creation_rate quotas that refused groups exceeded. The kernel has no rate per
 // address, so this takes the group's attempts as spread evenly over its addresses, the brokers, and the time up to its
 // last attempt, which is at least a window.
-func (r *run) addressRates(began time.Time, window time.Duration) []finding {
+func (r *run) addressRates(began time.Time, window time.Duration) []verdict.Finding {
 	quotas := map[string]float64{}
 	for q, rate := range r.state.Quotas() {
 		if q.Name == kafkalimits.IPCreationRate {
 			quotas[q.IP] = rate
 		}
 	}
-	var found []finding
+	var found []verdict.Finding
 	for _, g := range r.groups() {
 		quota := plan.Quota{IP: topology.DefaultEntity, Name: kafkalimits.IPCreationRate}
 		addresses := g.Spec.Count
@@ -188,11 +189,13 @@ func (r *run) addressRates(began time.Time, window time.Duration) []finding {
 			continue
 		}
 		harmed := verdict.Groups{g}
-		since := r.quotaSince(quota)
+		since := r.addressRateSince(quota, g)
 		f := newFinding(verdict.CauseRate, quota.Name, harmed, since,
 			fmt.Sprintf("%s ran into the quota of %s: %s=%s", harmed.Who(), quota.Entity(), quota.Name, strconv.FormatFloat(rate, 'f', -1, 64)),
-			fmt.Sprintf("The clients made %s within %.0f s", textfmt.Plural(reached, "attempt"), period.Seconds()), setBy(since))
-		f.isCertain = true
+			fmt.Sprintf("The clients made %s within %.0f s", textfmt.Plural(reached, "attempt"), period.Seconds()), quotaOrigin(since, quota))
+		f.IsCertain = true
+		f.IsWeak = true // the attempts may be retries
+		f.IsLasting = true
 		found = append(found, f)
 	}
 	return found

@@ -17,10 +17,10 @@ import (
 var libraryLoginError = regexp.MustCompile(`(?i)authentication|handshake fail|ssl error|sslexception|certificate`)
 
 // loginFindings names what fails the TLS handshakes and SASL logins of the groups that lack connections.
-func (r *run) loginFindings() []finding {
+func (r *run) loginFindings() []verdict.Finding {
 	var obstacles []plan.Obstacle
 	harmed := map[plan.Obstacle]verdict.Groups{}
-	var unexplained []finding
+	var unexplained []verdict.Finding
 	for _, g := range r.groups() {
 		hasFailed := reportsFailedLogin(g)
 		if !hasFailed && !g.LacksConnections() {
@@ -37,7 +37,7 @@ func (r *run) loginFindings() []finding {
 			unexplained = append(unexplained, r.reportedLogin(g))
 		}
 	}
-	var found []finding
+	var found []verdict.Finding
 	for _, o := range obstacles {
 		found = append(found, r.obstacleFinding(o, harmed[o]))
 	}
@@ -55,7 +55,7 @@ func (r *run) hasExpired(s *plan.Step) bool {
 	return validFor > 0 && time.Since(r.stepStarts[s.Number-1]) > validFor-rounding
 }
 
-func (r *run) obstacleFinding(o plan.Obstacle, harmed verdict.Groups) finding {
+func (r *run) obstacleFinding(o plan.Obstacle, harmed verdict.Groups) verdict.Finding {
 	kind := verdict.CauseLogin
 	what := "could not log in"
 	if o.IsTLS {
@@ -70,9 +70,9 @@ func (r *run) obstacleFinding(o plan.Obstacle, harmed verdict.Groups) finding {
 		origin += r.newPasswordOf(harmed[0].Spec.Name, o.Step)
 	}
 	f := newFinding(kind, o.By, harmed, o.Step, fmt.Sprintf("%s %s: %s", harmed.Who(), what, o.Text), origin)
-	f.isWeak = !slices.ContainsFunc(harmed, reportsFailedLogin) // they may not have got that far, or see only a close
-	f.isCertain = !f.isWeak && slices.ContainsFunc(harmed, r.hasSuffered)
-	f.isLasting = true
+	f.IsWeak = !slices.ContainsFunc(harmed, reportsFailedLogin) // they may not have got that far, or see only a close
+	f.IsCertain = !f.IsWeak && slices.ContainsFunc(harmed, r.hasSuffered)
+	f.IsLasting = true
 	return f
 }
 
@@ -87,13 +87,16 @@ func (r *run) newPasswordOf(group string, changed *plan.Step) string {
 	return fmt.Sprintf(", and step %d gave group %s a different one", given.Number, group)
 }
 
-// reportedLogin returns a failed login in the words of the clients, with the latest change of TLS or SASL configs.
-func (r *run) reportedLogin(g *verdict.Group) finding {
+// reportedLogin returns a failed login in the words of the clients, with the latest change of TLS or SASL configs since
+// they last connected.
+func (r *run) reportedLogin(g *verdict.Group) verdict.Finding {
 	isOnLogins := func(c topology.ConfigChange) bool {
 		isLimit := strings.Contains(c.Key, "connection") // as listener.name.ssl.max.connections is
 		return !isLimit && (strings.Contains(c.Key, "ssl.") || strings.Contains(c.Key, "sasl."))
 	}
-	since := r.plan.Latest(r.planned, func(s *plan.Step) bool { return slices.ContainsFunc(s.Configs, isOnLogins) })
+	since := r.plan.Latest(r.planned, func(s *plan.Step) bool {
+		return s.Number > g.History.ConnectedIn && slices.ContainsFunc(s.Configs, isOnLogins)
+	})
 	harmed := verdict.Groups{g}
 	what := harmed.Who() + " could not log in"
 	if user := g.Spec.User.Name; user != "" {
@@ -101,6 +104,6 @@ func (r *run) reportedLogin(g *verdict.Group) finding {
 	}
 	f := newFinding(verdict.CauseLogin, "error", harmed, since, what+": "+strings.TrimSuffix(g.Reported(), "."), stepSentence(since))
 	mayBeLostConnection := plan.IsReal(g.Spec) || strings.HasPrefix(g.Reported(), string(fleet.ReauthFailed))
-	f.isWeak = g.Lacking() == 0 || mayBeLostConnection
+	f.IsWeak = g.Lacking() == 0 || mayBeLostConnection
 	return f
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // pathFindings names the nodes that are out of reach, and then the links that have dropped packets.
-func (r *run) pathFindings(ctx context.Context) (lost, links []finding) {
+func (r *run) pathFindings(ctx context.Context) (lost, links []verdict.Finding) {
 	for _, n := range r.live.Nodes() {
 		lost = append(lost, r.nodeFindings(n.Name)...)
 	}
@@ -52,18 +52,18 @@ func wereServedSince(groups verdict.Groups, since *plan.Step) bool {
 }
 
 // lostPath returns a finding on a node or a network that a step has taken away.
-func lostPath(kind verdict.CauseKind, by string, harmed verdict.Groups, since *plan.Step, what string) finding {
+func lostPath(kind verdict.CauseKind, by string, harmed verdict.Groups, since *plan.Step, what string) verdict.Finding {
 	if len(harmed) > 0 {
 		what = fmt.Sprintf("%s lost service because %s", harmed.Who(), what)
 	}
 	f := newFinding(kind, by, harmed, since, what, stepSentence(since))
-	f.isCertain = true
-	f.isWeak = wereServedSince(harmed, since)
+	f.IsCertain = true
+	f.IsWeak = wereServedSince(harmed, since)
 	return f
 }
 
-func (r *run) nodeFindings(name string) []finding {
-	var found []finding
+func (r *run) nodeFindings(name string) []verdict.Finding {
+	var found []verdict.Finding
 	add := func(what string, holds func(plan.Node) bool) {
 		var since *plan.Step
 		if holds(r.planned.After.Node(name)) {
@@ -84,7 +84,7 @@ func (r *run) nodeFindings(name string) []finding {
 	return found
 }
 
-func (r *run) cutFinding(cut netlab.Cut) finding {
+func (r *run) cutFinding(cut netlab.Cut) verdict.Finding {
 	since := r.plan.Latest(r.planned, func(s *plan.Step) bool {
 		return s.Action == topology.ActionCut && s.IsAbout(cut.A) && s.IsAbout(cut.B)
 	})
@@ -93,7 +93,7 @@ func (r *run) cutFinding(cut netlab.Cut) finding {
 			if r.lab.NodeNamed(end) != nil {
 				return r.plan.DependsOn(c, end)
 			}
-			return isFrom(c, end)
+			return plan.IsFrom(c, end)
 		}
 		if r.separatesNodes(cut) {
 			return uses(cut.A) || uses(cut.B)
@@ -111,27 +111,25 @@ func (r *run) separatesNodes(cut netlab.Cut) bool {
 	return r.lab.NodeNamed(cut.A) != nil && r.lab.NodeNamed(cut.B) != nil
 }
 
-func isFrom(c *topology.Clients, subnet string) bool {
-	return slices.ContainsFunc(c.Origins(), func(o topology.Origin) bool { return o.Subnet == subnet })
-}
+// heavyLoss is the least packet loss, in percent, that counts as a fault. TCP hides less.
+const heavyLoss = 20
 
 // linkFindings names the settings with which a link has dropped packets.
-func (r *run) linkFindings(l *netlab.LinkStatus) []finding {
-	var found []finding
+func (r *run) linkFindings(l *netlab.LinkStatus) []verdict.Finding {
+	var found []verdict.Finding
 	add := func(what string, isWeak bool, sets func(topology.LinkChange) bool) {
 		since := r.plan.Latest(r.planned, func(s *plan.Step) bool { return sets(s.Links[l.Subnet]) })
-		harmed := r.harmedUsers(func(c *topology.Clients) bool { return isFrom(c, l.Subnet) })
+		harmed := r.harmedUsers(func(c *topology.Clients) bool { return plan.IsFrom(c, l.Subnet) })
 		if len(harmed) == 0 && len(r.groups()) > 0 {
 			return
 		}
 		f := lostPath(verdict.CauseNetwork, l.Subnet, harmed, since, fmt.Sprintf("the link of %s %s", l.Subnet, what))
-		f.isCertain = slices.ContainsFunc(harmed, r.hasSuffered)
-		f.isWeak = isWeak
+		f.IsCertain = slices.ContainsFunc(harmed, r.hasSuffered)
+		f.IsWeak = isWeak
 		found = append(found, f)
 	}
-	if l.LossPercent > 0 && l.In.Lost+l.Out.Lost > 0 {
-		const heavyLoss = 20 // percent; TCP hides less
-		add(fmt.Sprintf("loses packets: loss %g%%", l.LossPercent), l.LossPercent < heavyLoss,
+	if l.LossPercent >= heavyLoss && l.In.Lost+l.Out.Lost > 0 {
+		add(fmt.Sprintf("loses packets: loss %g%%", l.LossPercent), false,
 			func(c topology.LinkChange) bool { return c.LossPercent != nil })
 	}
 	if idle := l.In.Idle + l.Out.Idle; l.IdleTimeout > 0 && idle > 0 {
@@ -147,7 +145,7 @@ func (r *run) hasSuffered(g *verdict.Group) bool {
 }
 
 // withoutFailover says that the partitions of a broker in front of an engine have no other leader, if one is out of reach.
-func (r *run) withoutFailover(cuts []netlab.Cut) []finding {
+func (r *run) withoutFailover(cuts []netlab.Cut) []verdict.Finding {
 	needsLeaders := func(c *topology.Clients) bool { return c.Topic != "" }
 	if !slices.ContainsFunc(r.groups(), func(g *verdict.Group) bool { return needsLeaders(g.Spec) }) {
 		return nil
@@ -174,21 +172,21 @@ func (r *run) withoutFailover(cuts []netlab.Cut) []finding {
 	f := newFinding(verdict.CauseNode, lost[0], harmed, since, fmt.Sprintf(
 		"brokerlab's engine has no failover, so no other broker leads the partitions of %s: test that with --target kafka",
 		strings.Join(lost, " and ")))
-	f.isCertain = true
+	f.IsCertain = true
 	isBack := since != nil && since.Does.Ends && !slices.ContainsFunc(lost, func(name string) bool { return r.stopped[name] })
-	f.isWeak = isBack || wereServedSince(harmed, since)
-	return []finding{f}
+	f.IsWeak = isBack || wereServedSince(harmed, since)
+	return []verdict.Finding{f}
 }
 
 // interruptionFindings names the fault that has harmed groups in this step, although it is over.
-func (r *run) interruptionFindings() []finding {
+func (r *run) interruptionFindings() []verdict.Finding {
 	var steps []*plan.Step
 	harmed := map[*plan.Step]verdict.Groups{}
 	for _, g := range r.groups() {
 		since := r.plan.Latest(r.planned, func(s *plan.Step) bool {
 			isRepair := s.Does.Resumes || s.Does.Starts && !s.Does.Ends
 			isFault := !isRepair && !s.Does.KeepsResponses && r.plan.Interrupts(s, g.Spec)
-			return isFault && s.Number > g.History.ServedIn
+			return isFault && !onlySlowsLinks(s, g.Spec) && s.Number > g.History.ServedIn
 		})
 		hasRecovered := g.Lacking()+g.Health.Failing == 0
 		if since == nil || !hasRecovered || !r.wasDisturbed(g) {
@@ -199,7 +197,7 @@ func (r *run) interruptionFindings() []finding {
 		}
 		harmed[since] = append(harmed[since], g)
 	}
-	var found []finding
+	var found []verdict.Finding
 	for _, since := range steps {
 		kind := verdict.CauseNetwork
 		if !since.Does.Disturbs || since.Does.Pauses {
@@ -207,15 +205,26 @@ func (r *run) interruptionFindings() []finding {
 		}
 		groups := harmed[since]
 		f := newFinding(kind, strings.Join(since.Names, ","), groups, since, groups.Title()+" lost service for a time", stepSentence(since))
-		f.isWeak = true
+		f.IsWeak = true
 		found = append(found, f)
 	}
 	return found
 }
 
+// onlySlowsLinks reports whether a step changes links, but sets no heavy loss on those of a group.
+func onlySlowsLinks(s *plan.Step, c *topology.Clients) bool {
+	for subnet, change := range s.Links {
+		isHeavy := change.LossPercent != nil && *change.LossPercent >= heavyLoss
+		if isHeavy && plan.IsFrom(c, subnet) {
+			return false
+		}
+	}
+	return len(s.Links) > 0
+}
+
 // addressFindings names the groups whose last error was at an address that a broker advertises.
-func (r *run) addressFindings() []finding {
-	var found []finding
+func (r *run) addressFindings() []verdict.Finding {
+	var found []verdict.Finding
 	for _, g := range r.groups() {
 		if g.Lacking() == 0 || !strings.Contains(g.Reported(), " advertise") {
 			continue
@@ -225,8 +234,8 @@ func (r *run) addressFindings() []finding {
 		harmed := verdict.Groups{g}
 		f := newFinding(verdict.CauseAddress, key, harmed, since,
 			fmt.Sprintf("%s could not use an address of %s: %s", harmed.Who(), key, g.Reported()), origin)
-		f.isWeak = true
-		if origin != "" { // otherwise the broker advertises itself
+		f.IsWeak = true
+		if r.state.Node(g.Spec.Broker).Config(key) != "" { // otherwise the broker advertises itself
 			found = append(found, f)
 		}
 	}

@@ -11,11 +11,12 @@ import (
 
 // quotaFindings names the byte rate quotas that throttle groups. A library does not report that it is throttled, so its
 // quota counts if the group has suffered.
-func (r *run) quotaFindings() []finding {
+func (r *run) quotaFindings() []verdict.Finding {
 	type use struct {
 		quota  plan.Quota
 		rate   float64
 		demand float64
+		since  *plan.Step
 	}
 	var uses []use
 	harmed := map[use]verdict.Groups{}
@@ -26,13 +27,13 @@ func (r *run) quotaFindings() []finding {
 		if !isSet || !mayBeThrottled {
 			continue
 		}
-		u := use{quota, rate, r.plan.ByteRateDemand(r.state, g.Spec, 0)}
+		u := use{quota, rate, r.plan.ByteRateDemand(r.state, g.Spec, 0), r.byteRateSince(g)}
 		if harmed[u] == nil {
 			uses = append(uses, u)
 		}
 		harmed[u] = append(harmed[u], g)
 	}
-	var found []finding
+	var found []verdict.Finding
 	for _, u := range uses {
 		groups := harmed[u]
 		isKnown := u.demand > u.rate || slices.ContainsFunc(groups, (*verdict.Group).WasThrottled)
@@ -44,26 +45,11 @@ func (r *run) quotaFindings() []finding {
 		if u.demand > 0 {
 			demand = fmt.Sprintf("The file's records need %.0f bytes a second of it, without headers", u.demand)
 		}
-		since := r.quotaSince(u.quota)
-		f := newFinding(verdict.CauseQuota, u.quota.Name, groups, since, fmt.Sprintf("%s %s the quota of %s: %s=%s",
-			groups.Title(), verb, u.quota.Entity(), u.quota.Name, strconv.FormatFloat(u.rate, 'f', -1, 64)), demand, setBy(since))
-		f.isCertain = slices.ContainsFunc(groups, r.hasSuffered)
-		f.isWeak = !isKnown
+		f := newFinding(verdict.CauseQuota, u.quota.Name, groups, u.since, fmt.Sprintf("%s %s the quota of %s: %s=%s",
+			groups.Title(), verb, u.quota.Entity(), u.quota.Name, strconv.FormatFloat(u.rate, 'f', -1, 64)), demand, quotaOrigin(u.since, u.quota))
+		f.IsCertain = slices.ContainsFunc(groups, r.hasSuffered)
+		f.IsWeak = !isKnown
 		found = append(found, f)
 	}
 	return found
-}
-
-// quotaSince returns the step that gave a quota its value.
-func (r *run) quotaSince(q plan.Quota) *plan.Step {
-	now := r.state.Quotas()[q]
-	return r.plan.Since(r.planned, func(s *plan.State) bool { return s.Quotas()[q] == now })
-}
-
-// setBy names the step that has set a limit or a quota. It returns "" for nil.
-func setBy(s *plan.Step) string {
-	if s == nil {
-		return ""
-	}
-	return fmt.Sprintf("Step %d set the limit", s.Number)
 }

@@ -56,11 +56,11 @@ func (r *run) closeHeaps() {
 
 // outOfMemory names the brokers that have run out of memory, and adds the end of their logs to the step's notes. A scenario expects
 // that of a broker whose end it awaits.
-func (r *run) outOfMemory(ctx context.Context) []finding {
+func (r *run) outOfMemory(ctx context.Context) []verdict.Finding {
 	if ctx.Err() != nil {
 		return nil
 	}
-	var found []finding
+	var found []verdict.Finding
 	for _, name := range slices.Sorted(maps.Keys(r.heaps)) {
 		w := r.heaps[name]
 		how := w.Exhausted()

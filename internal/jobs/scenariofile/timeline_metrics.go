@@ -79,8 +79,8 @@ func (r *run) failedMetric() string {
 		return ""
 	}
 	for _, u := range r.unmetChecks() {
-		if u.condition != nil && u.condition.Metric.Prefix == condition.GroupPrefix {
-			return plan.Family(u.condition.Metric.Name)
+		if u.Condition != nil && u.Condition.Metric.Prefix == condition.GroupPrefix {
+			return plan.Family(u.Condition.Metric.Name)
 		}
 	}
 	return ""

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -119,10 +120,16 @@ type HostLimit struct {
 	Value float64
 }
 
+// Addr returns the host's address, which is invalid for a host name.
+func (l HostLimit) Addr() netip.Addr { return addrOf(l.Host) }
+
 // Overrides returns the entries of max.connections.per.ip.overrides.
-func (c Configs) Overrides() []HostLimit {
+func (c Configs) Overrides() []HostLimit { return ParseOverrides(c.Text(PerIPOverrides)) }
+
+// ParseOverrides returns the entries in a value of max.connections.per.ip.overrides.
+func ParseOverrides(value string) []HostLimit {
 	var all []HostLimit
-	for entry := range strings.SplitSeq(c.Text(PerIPOverrides), ",") {
+	for entry := range strings.SplitSeq(value, ",") {
 		i := strings.LastIndex(entry, ":")
 		if n, err := strconv.ParseFloat(strings.TrimSpace(entry[i+1:]), 64); i > 0 && err == nil {
 			all = append(all, HostLimit{Host: strings.TrimSpace(entry[:i]), Value: n})

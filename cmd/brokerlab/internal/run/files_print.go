@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
@@ -78,9 +79,7 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 			continue
 		}
 		fmt.Fprintf(&text, "\n%s: %s\n", strings.ToUpper(string(result.Outcome)), textfmt.Printable(result.Title()))
-		for line := range strings.Lines(report.Clean(result.Message)) {
-			text.WriteString("  " + strings.TrimRight(line, "\n") + "\n")
-		}
+		addMessage(&text, result)
 		addPointers(&text, result)
 		if spec := result.SpecIn(r.Specs); spec != nil {
 			text.WriteString("  run it again: " + spec.Rerun + "\n")
@@ -104,6 +103,25 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
+}
+
+// addMessage says why a scenario did not pass. Conditions and the lines of logs stay on one line each.
+func addMessage(text *strings.Builder, result *scenariofile.Result) {
+	var causes []string
+	if n := len(result.Steps); n > 0 {
+		causes = result.Steps[n-1].Causes
+	}
+	for line := range strings.Lines(report.Clean(result.Message)) {
+		line = strings.TrimRight(line, "\n")
+		switch finding, isFinding := strings.CutPrefix(line, "also: "); {
+		case slices.Contains(causes, line):
+			text.WriteString(textfmt.Hanging("  cause: ", line))
+		case isFinding:
+			text.WriteString(textfmt.Hanging("  also: ", finding))
+		default:
+			text.WriteString("  " + line + "\n")
+		}
+	}
 }
 
 // addReach says how long the clients of a scenario that passed were observed.

@@ -1,5 +1,5 @@
 // Package denial explains the denied requests of a scenario by its ACLs: which ACL decided or is missing, and which step
-// brought that about. It reads no logs, and asks no broker.
+// brought that about. It also explains why an expected denial is missing. It reads no logs, and asks no broker.
 package denial
 
 import (
@@ -41,14 +41,14 @@ type reason struct {
 	acl.Query // without an address
 
 	isExplained bool        // the scenario's ACLs deny it
-	deciding    acl.Binding // the DENY; zero if no ACL allows it
+	deciding    acl.Binding // zero if no ACL matches
 	step        *plan.Step
 }
 
 // Explain returns the denials among the requests, under the ACLs after a step. It leaves out a logged denial that the
 // step has repaired, and a missing DESCRIBE that follows from another missing permission.
 func Explain(p *plan.Plan, last *plan.Step, requests []Request) []Denial {
-	h := &history{plan: p, last: last, setups: map[setupKey]*setup{}, principals: map[principalKey][2]string{}}
+	h := newHistory(p, last)
 	var reasons []reason
 	denied := map[reason][]Request{}
 	for _, r := range requests {
@@ -80,6 +80,10 @@ type history struct {
 	setups map[setupKey]*setup
 	// principals has a group's principal before and after a step.
 	principals map[principalKey][2]string
+}
+
+func newHistory(p *plan.Plan, last *plan.Step) *history {
+	return &history{plan: p, last: last, setups: map[setupKey]*setup{}, principals: map[principalKey][2]string{}}
 }
 
 type principalKey struct {
@@ -156,7 +160,8 @@ func (h *history) wasAllowedBefore(s *plan.Step, r Request) bool {
 	return h.decide(s.Number-1, r).Allowed
 }
 
-func (h *history) describe(why reason, requests []Request) Denial {
+// newDenial returns a [Denial] without its sentences.
+func newDenial(why reason, requests []Request) Denial {
 	d := Denial{Principal: why.Principal, Step: why.step}
 	d.Permission = fmt.Sprintf("%s %s:%s", why.Operation, why.Type, why.Name)
 	var addresses []netip.Addr
@@ -172,6 +177,11 @@ func (h *history) describe(why reason, requests []Request) Denial {
 	if len(addresses) > 1 {
 		d.Caller = fmt.Sprintf("%s from %d addresses, such as %s", why.Principal, len(addresses), addresses[0])
 	}
+	return d
+}
+
+func (h *history) describe(why reason, requests []Request) Denial {
+	d := newDenial(why, requests)
 	d.What = fmt.Sprintf("was denied %s on %s %s: ", why.Operation, strings.ToLower(why.Type.String()), why.Name)
 	first := slices.MinFunc(requests, func(a, b Request) int { return a.Client.Compare(b.Client) })
 	switch {
@@ -179,7 +189,7 @@ func (h *history) describe(why reason, requests []Request) Denial {
 		d.What += "the log of " + first.Broker + " says so, although the scenario's ACLs allow it"
 	case why.deciding != acl.Binding{}:
 		d.What += "the ACL " + quoted(why.deciding) + " denies it"
-		d.Details = []string{h.originOfDeny(why, first)}
+		d.Details = []string{h.originOfACL(why, first)}
 	default:
 		d.What += "no ACL allows it"
 		d.Details = []string{h.lossOfAllow(why.step, first), h.nearMiss(first)}
@@ -189,8 +199,8 @@ func (h *history) describe(why reason, requests []Request) Denial {
 
 func quoted(b acl.Binding) string { return "'" + aclsource.Text(b) + "'" }
 
-// originOfDeny says where a DENY comes from.
-func (h *history) originOfDeny(why reason, r Request) string {
+// originOfACL says where the deciding ACL comes from.
+func (h *history) originOfACL(why reason, r Request) string {
 	isDeciding := func(e aclsource.Entry) bool { return e.AsStored() == why.deciding.AsStored() }
 	has := func(steps int) bool { return slices.ContainsFunc(h.setupAfter(steps, r.Broker).Entries, isDeciding) }
 	if s := why.step; s != nil && len(s.AddACLs) > 0 && !has(s.Number-1) && has(s.Number) {

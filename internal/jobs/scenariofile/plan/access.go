@@ -46,6 +46,14 @@ func entriesOf(acls []topology.ACL) []aclsource.Entry {
 	return entries
 }
 
+// Revocations returns the ALLOWs that a step removes, and the DENYs that it adds.
+func (s *Step) Revocations() []acl.Binding {
+	only := func(acls []topology.ACL, permission acl.Permission) []acl.Binding {
+		return slices.DeleteFunc(aclsource.Bindings(entriesOf(acls)), func(b acl.Binding) bool { return b.Permission != permission })
+	}
+	return slices.Concat(only(s.RemoveACLs, acl.Allow), only(s.AddACLs, acl.Deny))
+}
+
 // Permissions returns what a group's clients must be allowed, without a principal and an address.
 func Permissions(c *topology.Clients) []acl.Query {
 	if c.Topic == "" {

@@ -135,6 +135,11 @@ func (p *Plan) LacksBootstrap(s *State, c *topology.Clients) bool {
 	return c.App != nil && !slices.ContainsFunc(bootstrap, isReachable) && slices.ContainsFunc(p.brokersOf(c), isOtherBroker)
 }
 
+// IsFrom reports whether some of a group's clients are in a subnet.
+func IsFrom(c *topology.Clients, subnet string) bool {
+	return slices.ContainsFunc(c.Origins(), func(o topology.Origin) bool { return o.Subnet == subnet })
+}
+
 func bootstrapNodes(c *topology.Clients) []string {
 	var names []string
 	for _, to := range c.To {

@@ -3,13 +3,9 @@ package verdict
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
-	"github.com/brokerlab/brokerlab/internal/step/condition"
-	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -20,6 +16,7 @@ type CauseKind string
 const (
 	CauseMemory      CauseKind = "memory"
 	CauseACL         CauseKind = "acl"
+	CauseAllow       CauseKind = "allow" // it lets clients in that a condition expects to be denied
 	CauseCertificate CauseKind = "certificate"
 	CauseLogin       CauseKind = "login"
 	CauseNode        CauseKind = "node"
@@ -70,11 +67,11 @@ func (all Groups) Title() string {
 	return "groups " + strings.Join(names, ", ")
 }
 
-// Who is like [Groups.Title], but counts the clients if only some of them lack service.
+// Who is like [Groups.Title], but counts the clients if only some of them have started and lack service.
 func (all Groups) Who() string {
 	var lacking, clients int
 	for _, g := range all {
-		lacking += g.Lacking()
+		lacking += max(g.Lacking()-g.NotDue, 0)
 		clients += g.Spec.Count
 	}
 	if lacking == 0 || lacking == clients {
@@ -98,64 +95,6 @@ func (g *Group) LacksConnections() bool {
 // Reported returns the latest error of the group in the step, or that of a failed login before it.
 func (g *Group) Reported() string {
 	return cmp.Or(g.History.LoginError, g.Health.Problem, g.LastError)
-}
-
-// Explains reports whether a cause can be why a condition did not pass. c is nil for the check of a program's exit.
-func (all Groups) Explains(cause *Cause, c *topology.Check, result *CheckResult) bool {
-	if c == nil || c.Metric.Prefix == condition.ProgramPrefix {
-		return len(cause.Groups) == 0 || cause.isOfLab()
-	}
-	if c.Metric.Prefix != condition.GroupPrefix {
-		isOfNode := cause.Kind == CauseNode && c.Prefix == cause.By
-		keepsClientsOut := len(cause.Groups) > 0 || len(all) == 0 // without groups, the clients are programs
-		return isOfNode || keepsClientsOut && cause.Kind != CauseACL && cause.Kind != CauseQuota
-	}
-	harmed := all.coveredBy(c).Where(func(g *Group) bool { return slices.Contains(cause.Groups, g.Spec.Name) })
-	if len(harmed) == 0 {
-		return false
-	}
-	raisedBy := map[string][]CauseKind{
-		"denied": {CauseACL}, "throttled": {CauseQuota}, "failed": {CauseCertificate, CauseLogin},
-	}[c.Metric.Name]
-	if raisedBy != nil && needsLessHarm(c, result) && result.Outcome == Failed {
-		return slices.Contains(raisedBy, cause.Kind)
-	}
-	failsLogins := cause.Kind == CauseLogin || cause.Kind == CauseCertificate
-	hasTooManyDrops := c.Metric.Name == "dropped" && needsLessHarm(c, result)
-	var metrics []string
-	switch {
-	case cause.Kind == CauseACL, cause.By == "message.max.bytes": // these fail requests on a connection that stays
-		metrics = []string{"denied", "errors", "working", "records", "delay", "rebalances"}
-		if slices.ContainsFunc(harmed, func(g *Group) bool { return g.Spec.Acks == "0" }) { // the broker closes them
-			metrics = []string{"dropped", "connected", "waiting", "attempts"}
-		}
-	case cause.Kind == CauseQuota:
-		metrics = []string{"throttled", "errors", "working", "records", "delay", "responses", "request", "timeouts", "dropped"}
-	case cause.Kind == CauseRate:
-		return c.Metric.Name != "dropped"
-	case failsLogins && hasTooManyDrops:
-		return slices.ContainsFunc(harmed, func(g *Group) bool { return g.Counts[fleet.CountDropped] > 0 })
-	default: // the others keep connections out, which changes every metric
-		return true
-	}
-	return slices.Contains(metrics, plan.Family(c.Metric.Name)) && needsLessHarm(c, result)
-}
-
-// isOfLab reports whether the cause keeps out any client, and not only those of its groups.
-func (c *Cause) isOfLab() bool {
-	return !slices.Contains([]CauseKind{CauseACL, CauseCertificate, CauseLogin, CauseQuota}, c.Kind)
-}
-
-// needsLessHarm reports whether a condition could have held if more requests had succeeded.
-func needsLessHarm(c *topology.Check, result *CheckResult) bool {
-	if result.Value == nil {
-		return true
-	}
-	better := condition.Between(0, *result.Value, "")
-	if slices.Contains([]string{"connected", "working", "records", "responses"}, c.Metric.Name) {
-		better = condition.Between(*result.Value, math.Inf(1), "")
-	}
-	return c.Check(better).Outcome != condition.Failed
 }
 
 // MayLackCPU reports whether none of the groups has met something that a faster machine would not have spared it.

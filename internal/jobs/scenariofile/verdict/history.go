@@ -15,11 +15,14 @@ type History struct {
 	// again since.
 	ServedIn int
 	Served   bool
-	// Connections is how many connections they had then.
+	// ConnectedIn is the last step that connected the group before ServedIn ended, or 0.
+	ConnectedIn int
+	// Connections is how many connections they had at the end of ServedIn.
 	Connections int
 	// LoginError is the latest failed TLS handshake or SASL login since then and since the last change of access, or "".
 	LoginError string
 
+	startedIn         int // the step that began its latest run
 	service           service
 	ranFrom, ranUntil time.Time // its latest run, as far as it was observed
 }
@@ -38,7 +41,7 @@ func (l *Ledger) beginHistories() {
 	}
 	for _, name := range l.step.Names {
 		h := l.history(name)
-		*h = History{ServedIn: h.ServedIn, Connections: h.Connections}
+		*h = History{ServedIn: h.ServedIn, ConnectedIn: h.ConnectedIn, Connections: h.Connections, startedIn: l.step.Number}
 	}
 }
 
@@ -72,6 +75,7 @@ func (h *History) endStep(g *Group, step int) {
 	}
 	h.ServedIn = step
 	h.Served = true
+	h.ConnectedIn = h.startedIn
 	h.Connections = g.Open
 	h.LoginError = ""
 }

@@ -1,0 +1,119 @@
+package scenariofile
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// This file finds the step since which a setting has applied to the harmed clients. That step has set it, or has
+// removed their exception from it.
+
+// originOf returns the step that gave a broker's config its value, or nil, and a sentence on where that is set. The
+// sentence is "" if the scenario does not set the config.
+func (r *run) originOf(broker, key string) (*plan.Step, string) {
+	value := r.state.Node(broker).Config(key)
+	if since := r.plan.Since(r.planned, func(s *plan.State) bool { return s.Node(broker).Config(key) == value }); since != nil {
+		return since, stepSentence(since)
+	}
+	return nil, r.placeSentence(broker, key)
+}
+
+// placeSentence says where a config of a broker's first start is set, or returns "".
+func (r *run) placeSentence(broker, key string) string {
+	if place := r.plan.Place(broker, key); place != "" && r.state.Node(broker).Config(key) != "" {
+		return "That config is from " + place
+	}
+	return ""
+}
+
+// originOfLimit is like [run.originOf], but takes the overrides of a limit's address into account.
+func (r *run) originOfLimit(l *reachedLimit) (*plan.Step, string) {
+	value := r.state.Node(l.broker).Config(l.key)
+	overrides := r.overridesOf(r.state, l.broker)
+	users := r.groups().Where(l.counts)
+	hadException := func(s *plan.State) bool {
+		for address := range r.overridesOf(s, l.broker) {
+			_, remains := overrides[address]
+			isOfUsers := slices.ContainsFunc(users, func(g *verdict.Group) bool { return comesFrom(g, address) })
+			isLimited := address == l.address || !l.address.IsValid() && isOfUsers
+			if l.isPerAddress && isLimited && !remains {
+				return true
+			}
+		}
+		return false
+	}
+	since := r.plan.Since(r.planned, func(s *plan.State) bool {
+		if l.key == kafkalimits.PerIPOverrides { // the entries of other addresses do not matter
+			limit, isSet := r.overridesOf(s, l.broker)[l.address]
+			return isSet && limit == overrides[l.address]
+		}
+		return s.Node(l.broker).Config(l.key) == value && !hadException(s)
+	})
+	setsLimit := func(c topology.ConfigChange) bool { return c.Key == l.key && c.Value != "" }
+	switch {
+	case since == nil:
+		return nil, r.placeSentence(l.broker, l.key)
+	case hadException(since.Before):
+		return since, fmt.Sprintf("Step %d removed their exception from %s", since.Number, kafkalimits.PerIPOverrides)
+	case slices.ContainsFunc(since.Configs, setsLimit):
+		return since, setBy(since)
+	}
+	return since, stepSentence(since)
+}
+
+// overridesOf returns a broker's limits for single addresses. The only host names in a lab are those of its nodes.
+func (r *run) overridesOf(s *plan.State, broker string) map[netip.Addr]float64 {
+	limits := map[netip.Addr]float64{}
+	for _, override := range kafkalimits.ParseOverrides(s.Node(broker).Config(kafkalimits.PerIPOverrides)) {
+		if address := override.Addr(); address.IsValid() {
+			limits[address] = override.Value
+		} else if n := r.lab.NodeNamed(override.Host); n != nil {
+			for _, own := range n.Addresses {
+				limits[own] = override.Value
+			}
+		}
+	}
+	return limits
+}
+
+// byteRateSince returns the step since which a group has had its byte rate quota.
+func (r *run) byteRateSince(g *verdict.Group) *plan.Step {
+	quota, rate, _ := r.plan.ByteRateQuota(r.state, g.Spec)
+	return r.plan.Since(r.planned, func(s *plan.State) bool {
+		earlierQuota, earlierRate, _ := r.plan.ByteRateQuota(s, g.Spec)
+		return earlierQuota == quota && earlierRate == rate
+	})
+}
+
+// addressRateSince returns the step since which a connection rate has applied to all of a group's addresses.
+func (r *run) addressRateSince(quota plan.Quota, g *verdict.Group) *plan.Step {
+	ratesOf := func(s *plan.State) map[plan.Quota]float64 {
+		rates := s.Quotas()
+		maps.DeleteFunc(rates, func(q plan.Quota, _ float64) bool {
+			address, err := netip.ParseAddr(q.IP)
+			isOwn := err == nil && comesFrom(g, address)
+			return q != quota && !isOwn
+		})
+		return rates
+	}
+	now := ratesOf(r.state)
+	return r.plan.Since(r.planned, func(s *plan.State) bool { return maps.Equal(ratesOf(s), now) })
+}
+
+// quotaOrigin says how a step has made a quota apply. It returns "" for nil.
+func quotaOrigin(s *plan.Step, q plan.Quota) string {
+	if s != nil && s.Before.Quotas()[q] != s.After.Quotas()[q] {
+		return setBy(s)
+	}
+	return stepSentence(s)
+}
+
+// setBy names the step that has set a limit or a quota.
+func setBy(s *plan.Step) string { return fmt.Sprintf("Step %d set the limit", s.Number) }

@@ -1,0 +1,89 @@
+package denial
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+)
+
+// ExplainAllowed says what allows the clients that have all the permissions that they need after a step. Each result is
+// a denial that did not happen. If the latest revocation was aimed at some of the requests, it leaves out the others.
+func ExplainAllowed(p *plan.Plan, last *plan.Step, requests []Request) []Denial {
+	h := newHistory(p, last)
+	var reasons []reason
+	allowed := map[reason][]Request{}
+	for _, r := range h.preferRevoked(h.withoutDeniedClients(requests)) {
+		why := reason{Query: r.Query}
+		why.Client = netip.Addr{}
+		if deciding := h.decide(last.Number, r).Deciding; deciding != nil {
+			why.deciding = *deciding
+		}
+		if allowed[why] == nil {
+			reasons = append(reasons, why)
+		}
+		allowed[why] = append(allowed[why], r)
+	}
+	var all []Denial
+	for i := range reasons {
+		all = append(all, h.describeAllowed(reasons[i], allowed[reasons[i]]))
+	}
+	return all
+}
+
+// withoutDeniedClients returns the requests of the clients for which all are known to be allowed. It leaves out
+// DESCRIBE, which READ and WRITE imply.
+func (h *history) withoutDeniedClients(requests []Request) []Request {
+	type client struct {
+		group   string
+		address netip.Addr
+	}
+	mayBeDenied := map[client]bool{}
+	for _, r := range requests {
+		if h.setupAfter(h.last.Number, r.Broker) == nil || !h.decide(h.last.Number, r).Allowed {
+			mayBeDenied[client{r.Group, r.Client}] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(requests), func(r Request) bool {
+		return mayBeDenied[client{r.Group, r.Client}] || r.Operation == acl.Describe
+	})
+}
+
+// preferRevoked returns the requests with the principal and the resource type of the latest revocation, or else all.
+func (h *history) preferRevoked(requests []Request) []Request {
+	step := h.plan.Latest(h.last, func(s *plan.Step) bool { return len(s.Revocations()) > 0 })
+	if step == nil {
+		return requests
+	}
+	revocations := step.Revocations()
+	revoked := slices.DeleteFunc(slices.Clone(requests), func(r Request) bool {
+		return !slices.ContainsFunc(revocations, func(b acl.Binding) bool {
+			return b.Type == r.Type && (b.Principal == r.Principal || b.Principal == acl.Everybody)
+		})
+	})
+	if len(revoked) == 0 {
+		return requests
+	}
+	return revoked
+}
+
+func (h *history) describeAllowed(why reason, requests []Request) Denial {
+	first := requests[0]
+	d := newDenial(why, requests)
+	d.What = fmt.Sprintf("is allowed %s on %s %s: ", why.Operation, strings.ToLower(why.Type.String()), why.Name)
+	switch rule := h.decide(h.last.Number, first).Rule; {
+	case h.setupAfter(h.last.Number, first.Broker).Config.Authorizer == "":
+		d.What += first.Broker + " has no authorizer"
+	case rule == acl.SuperUser:
+		d.What += "it is in super.users"
+	case rule == acl.DefaultAllow:
+		d.What += "the resource has no ACL, and allow.everyone.if.no.acl.found is true"
+	default:
+		d.What += "the ACL " + quoted(why.deciding) + " allows it"
+		d.Details = []string{h.originOfACL(why, first)}
+	}
+	return d
+}

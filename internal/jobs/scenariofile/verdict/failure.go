@@ -1,0 +1,178 @@
+package verdict
+
+import (
+	"math"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// This file selects the causes of a step that did not pass. In doubt it selects none.
+
+// Finding is a possible cause.
+type Finding struct {
+	Cause
+
+	// Brokers are the only ones whose metrics it explains. It is empty for all that its groups depend on.
+	Brokers []string
+	// IsCertain is set if a lack of CPU time cannot bring it about, as it can a full limit or accept queue.
+	IsCertain bool
+	// IsWeak is set if it is a cause only for lack of a better one, because it may be harmless or a consequence.
+	IsWeak bool
+	// IsLasting is set if it harms clients now, however long ago it began.
+	IsLasting bool
+}
+
+// rank orders weak findings. Those with the highest rank are the cause.
+func (f *Finding) rank() int {
+	if f.IsLasting {
+		return math.MaxInt
+	}
+	return f.Step
+}
+
+// Unmet is a check that did not pass.
+type Unmet struct {
+	Condition *topology.Check // nil for the check of a program's exit
+	Result    *CheckResult
+}
+
+// ExpectsDenials reports whether a condition has failed, and could have held if more requests had been denied.
+func (u Unmet) ExpectsDenials() bool {
+	if u.Condition == nil || u.Result.Outcome != Failed {
+		return false
+	}
+	return slices.Contains(denials.expectedBy(), u.Condition.Metric.Name) && !needsLessHarm(u.Condition, u.Result)
+}
+
+// Failure is a step that did not pass.
+type Failure struct {
+	Plan   *plan.Plan
+	Groups Groups
+	Checks []Unmet
+}
+
+// SelectCauses returns the findings that explain the failure best, and the other ones that were observed.
+func (f *Failure) SelectCauses(found []Finding) (causes, others []Cause) {
+	explains := func(finding *Finding) bool {
+		explainsCheck := func(u Unmet) bool { return f.explains(finding, u) }
+		return finding.Kind == CauseMemory || slices.ContainsFunc(f.Checks, explainsCheck)
+	}
+	hasStrong := false
+	highestRank := 0
+	for i := range found {
+		if finding := &found[i]; explains(finding) {
+			hasStrong = hasStrong || !finding.IsWeak
+			highestRank = max(highestRank, finding.rank())
+		}
+	}
+	for i := range found {
+		finding := &found[i]
+		isBest := !finding.IsWeak || !hasStrong && finding.rank() == highestRank
+		switch {
+		case isBest && explains(finding):
+			causes = append(causes, finding.Cause)
+		case !finding.IsWeak, finding.IsCertain, finding.Kind == CauseQueue:
+			others = append(others, finding.Cause)
+		}
+	}
+	return causes, others
+}
+
+// explains reports whether a finding can be why a check did not pass.
+func (f *Failure) explains(finding *Finding, u Unmet) bool {
+	switch c := u.Condition; {
+	case finding.Kind == CauseAllow:
+		return u.ExpectsDenials() && slices.ContainsFunc(f.Groups.coveredBy(c), finding.isAbout)
+	case c == nil, c.Metric.Prefix == condition.ProgramPrefix:
+		return len(finding.Groups) == 0 || finding.isOfLab()
+	case c.Metric.Prefix == condition.GroupPrefix:
+		return f.Groups.explainsClientMetric(&finding.Cause, c, u.Result)
+	}
+	return f.explainsNodeMetric(finding, u)
+}
+
+// explainsNodeMetric reports whether a finding can be why a condition on a node or a subnet did not pass. Clients that
+// are kept out lower the counts of connections, and raise those of attempts and overflows.
+func (f *Failure) explainsNodeMetric(finding *Finding, u Unmet) bool {
+	c := u.Condition
+	if finding.Kind == CauseNode && c.Prefix == finding.By {
+		return true
+	}
+	keepsConnections := finding.failsOnlyRequests() || finding.Kind == CauseQuota
+	countsClients := c.Metric.Unit != condition.Bytes && c.Metric.Name != "mismatches"
+	if keepsConnections || !countsClients || !needsLessHarm(c, u.Result) {
+		return false
+	}
+	isOnNode := c.Metric.Prefix == condition.NodePrefix && c.Prefix != ""
+	if isOnNode && len(finding.Brokers) > 0 && !slices.Contains(finding.Brokers, c.Prefix) {
+		return false
+	}
+	isCounted := func(g *Group) bool {
+		if isOnNode {
+			return f.Plan.DependsOn(g.Spec, c.Prefix)
+		}
+		return c.Prefix == "" || plan.IsFrom(g.Spec, c.Prefix)
+	}
+	hasOnlyPrograms := len(f.Groups) == 0
+	return hasOnlyPrograms || slices.ContainsFunc(f.Groups.Where(finding.isAbout), isCounted)
+}
+
+// explainsClientMetric reports whether a cause can be why a condition on groups did not pass.
+func (all Groups) explainsClientMetric(cause *Cause, c *topology.Check, result *CheckResult) bool {
+	harmed := all.coveredBy(c).Where(cause.isAbout)
+	if len(harmed) == 0 {
+		return false
+	}
+	raisedBy := map[string][]CauseKind{
+		"denied": {CauseACL}, "throttled": {CauseQuota}, "failed": {CauseCertificate, CauseLogin},
+	}[c.Metric.Name]
+	if raisedBy != nil && needsLessHarm(c, result) && result.Outcome == Failed {
+		return slices.Contains(raisedBy, cause.Kind)
+	}
+	failsLogins := cause.Kind == CauseLogin || cause.Kind == CauseCertificate
+	hasTooManyDrops := c.Metric.Name == "dropped" && needsLessHarm(c, result)
+	var metrics []string
+	switch {
+	case cause.failsOnlyRequests():
+		metrics = []string{"denied", "errors", "working", "records", "delay", "rebalances"}
+		if slices.ContainsFunc(harmed, func(g *Group) bool { return g.Spec.Acks == "0" }) { // the broker closes them
+			metrics = []string{"dropped", "connected", "waiting", "attempts"}
+		}
+	case cause.Kind == CauseQuota:
+		metrics = []string{"throttled", "errors", "working", "records", "delay", "responses", "request", "timeouts", "dropped"}
+	case cause.Kind == CauseRate:
+		return c.Metric.Name != "dropped"
+	case failsLogins && hasTooManyDrops:
+		return slices.ContainsFunc(harmed, func(g *Group) bool { return g.Counts[fleet.CountDropped] > 0 })
+	default: // the others keep connections out, which changes every metric
+		return true
+	}
+	return slices.Contains(metrics, plan.Family(c.Metric.Name)) && needsLessHarm(c, result)
+}
+
+func (c *Cause) isAbout(g *Group) bool { return slices.Contains(c.Groups, g.Spec.Name) }
+
+// failsOnlyRequests reports whether the cause fails requests on a connection that stays.
+func (c *Cause) failsOnlyRequests() bool { return c.Kind == CauseACL || c.By == "message.max.bytes" }
+
+// isOfLab reports whether the cause keeps out any client, and not only those of its groups.
+func (c *Cause) isOfLab() bool {
+	return !slices.Contains([]CauseKind{CauseACL, CauseCertificate, CauseLogin, CauseQuota}, c.Kind)
+}
+
+// needsLessHarm reports whether a condition could have held if more requests had succeeded.
+func needsLessHarm(c *topology.Check, result *CheckResult) bool {
+	if result.Value == nil {
+		return true
+	}
+	better := condition.Between(0, *result.Value, "")
+	countsNodeConnections := c.Metric.Prefix != condition.GroupPrefix && !c.Metric.Counter
+	if countsNodeConnections || slices.Contains([]string{"connected", "working", "records", "responses"}, c.Metric.Name) {
+		better = condition.Between(*result.Value, math.Inf(1), "")
+	}
+	return c.Check(better).Outcome != condition.Failed
+}

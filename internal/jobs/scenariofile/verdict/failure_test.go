@@ -1,0 +1,120 @@
+package verdict
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// failureOf returns a step whose condition has failed with the value 5. The group a uses b, and the group other uses c.
+func failureOf(t *testing.T, text string) *Failure {
+	t.Helper()
+	p := planSteps(t, producer, "{for: 1s, assert: {"+text+"}}")
+	l := NewLedger(p)
+	l.Begin(&p.Steps[1])
+	l.Add(Tallies{"a": served(), "other": served()})
+	check := &p.Steps[1].Assert[0]
+	result := Judge("assert", check, condition.Exactly(5, ""))
+	if result.Outcome != Failed {
+		t.Fatalf("%s = %s at 5, want a condition that fails", text, result.Outcome)
+	}
+	return &Failure{Plan: p, Groups: l.Groups(), Checks: []Unmet{{check, &result}}}
+}
+
+func TestAFindingExplainsOnlyMetricsThatItCanMoveTheWrongWay(t *testing.T) {
+	for _, c := range []struct {
+		kind             CauseKind
+		group, condition string
+		brokers          []string
+		explains         bool
+	}{
+		{CauseLimit, "a", "a.connected: 100%", nil, true},
+		{CauseLimit, "other", "a.connected: 100%", nil, false},
+		{CauseLimit, "a", "denied: 0", nil, false},
+		{CauseLimit, "a", "b.broker.connections: 9", []string{"b"}, true},
+		{CauseLimit, "a", "b.broker.connections: 9", []string{"c"}, false},
+		{CauseLimit, "a", "c.broker.connections: 9", nil, false},
+		{CauseLimit, "a", "b.broker.connections: '<= 2'", nil, false},
+		{CauseLimit, "a", "broker.connections: 9", nil, true},
+		{CauseLimit, "a", "dc.kernel.attempts: '<= 2'", nil, true},
+		{CauseLimit, "a", "kernel.overflows: 0", nil, true},
+		{CauseLimit, "a", "kernel.overflows: 9", nil, false},
+		{CauseLimit, "a", "broker.rss: '> 1MiB'", nil, false},
+		{CauseACL, "a", "broker.connections: 9", nil, false},
+		{CauseACL, "a", "denied: 0", nil, true},
+		{CauseACL, "a", "denied: 9", nil, false},
+		{CauseACL, "a", "connected: 100%", nil, false},
+		{CauseAllow, "a", "denied: 9", nil, true},
+		{CauseAllow, "a", "records: 0", nil, true},
+		{CauseAllow, "a", "records: 9", nil, false},
+		{CauseAllow, "other", "a.denied: 9", nil, false},
+		{CauseQuota, "a", "throttled: 0", nil, true},
+		{CauseRate, "a", "dropped: 0", nil, false},
+		{CauseLogin, "a", "failed: 0", nil, true},
+		{CauseLogin, "a", "dropped: 0", nil, false},
+		{CauseMemory, "", "denied: 0", nil, true},
+	} {
+		found := []Finding{{Cause: Cause{Kind: c.kind, Groups: []string{c.group}}, Brokers: c.brokers}}
+		causes, others := failureOf(t, c.condition).SelectCauses(found)
+		if (len(causes) == 1) != c.explains || len(causes)+len(others) != 1 {
+			t.Errorf("%+v: causes = %v, others = %v", c, causes, others)
+		}
+	}
+}
+
+func TestAWeakFindingIsTheCauseOnlyForLackOfABetterOne(t *testing.T) {
+	cause := func(by, group string, step int) Cause {
+		return Cause{Kind: CauseLimit, By: by, Groups: []string{group}, Step: step}
+	}
+	strong := Finding{Cause: cause("strong", "a", 1)}
+	elsewhere := Finding{Cause: cause("elsewhere", "other", 9)}
+	early := Finding{Cause: cause("early", "a", 2), IsWeak: true}
+	late := Finding{Cause: cause("late", "a", 3), IsWeak: true}
+	lasting := Finding{Cause: cause("lasting", "a", 0), IsWeak: true, IsLasting: true, IsCertain: true}
+	isNamed := func(c Cause, by string) bool { return c.By == by }
+	for _, c := range []struct {
+		found          []Finding
+		causes, others []string
+	}{
+		{[]Finding{late, lasting, strong}, []string{"strong"}, []string{"lasting"}},
+		{[]Finding{early, late, elsewhere}, []string{"late"}, []string{"elsewhere"}},
+		{[]Finding{late, lasting}, []string{"lasting"}, nil},
+	} {
+		causes, others := failureOf(t, "a.connected: 100%").SelectCauses(c.found)
+		if !slices.EqualFunc(causes, c.causes, isNamed) || !slices.EqualFunc(others, c.others, isNamed) {
+			t.Errorf("causes = %v and others = %v, want %q and %q", causes, others, c.causes, c.others)
+		}
+	}
+}
+
+func TestALibraryLacksConnectionsIfItRetriesOrHasNeverWorked(t *testing.T) {
+	for _, c := range []struct {
+		working, attempts, errors int
+		wasServed, lacks          bool
+	}{
+		{0, 0, 0, false, true},
+		{1, 0, 0, false, false},
+		{0, 0, 1, true, false},
+		{1, 1, 0, true, false},
+		{0, 1, 1, true, true},
+	} {
+		g := Group{
+			Tally:   &fleet.Tally{Working: c.working, Counts: counts{fleet.CountAttempts: c.attempts, fleet.CountErrors: c.errors}},
+			Spec:    planSteps(t, "app: java-producer, topic: t, real: true", "{for: 1s}").Group("a"),
+			History: History{Served: c.wasServed},
+		}
+		if got := g.LacksConnections(); got != c.lacks {
+			t.Errorf("%+v: LacksConnections = %t", c, got)
+		}
+	}
+}
+
+func TestACauseDoesNotCountClientsThatHaveNotStarted(t *testing.T) {
+	g := &Group{Tally: &fleet.Tally{Connected: 10, Waiting: 4, NotDue: 46}, Spec: &topology.Clients{Name: "a", Count: 60}}
+	if got, want := (Groups{g}).Who(), "4 of 60 clients of group a"; got != want {
+		t.Errorf("Who = %q, want %q", got, want)
+	}
+}
