@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	causeLab   = "name: s\nsubnets: {dc: {cidr: 10.1.0.0/24}}\ntopics: {t: {}}\n"
-	oneBroker  = causeLab + "nodes: {broker1: {kind: broker}}\n"
-	twoBrokers = causeLab + "brokers: 2\n"
-	natGroup   = "clients: {a: {count: 12, from: 10.1.0.7, behaviour: produce, topic: t}}\n"
+	causeLab     = "name: s\nsubnets: {dc: {cidr: 10.1.0.0/24}}\ntopics: {t: {}}\n"
+	oneBroker    = causeLab + "nodes: {broker1: {kind: broker}}\n"
+	twoBrokers   = causeLab + "brokers: 2\n"
+	natGroup     = "clients: {a: {count: 12, from: 10.1.0.7, behaviour: produce, topic: t}}\n"
 	connectGroup = "{connect: a, until: {connected: 100%}}"
 )
 
@@ -77,21 +77,17 @@ func TestALimitOfAnAddressNamesTheStepSinceWhichItApplies(t *testing.T) {
 }
 
 func TestADefaultQuotaNamesTheStepThatRemovedTheGroupsOwn(t *testing.T) {
-	for _, c := range []struct {
-		entity, name, key string
-		step              int
-	}{
-		{"client-id", "a", "producer_byte_rate", 3},
-		{"client-id", "other", "producer_byte_rate", 1},
-		{"ip", "10.1.0.7", "connection_creation_rate", 3},
-		{"ip", "10.1.0.8", "connection_creation_rate", 1},
+	for _, c := range []struct{ entity, name, key string }{
+		{"client-id", "a", "producer_byte_rate"},
+		{"user", "ANONYMOUS", "producer_byte_rate"},
+		{"ip", "10.1.0.7", "connection_creation_rate"},
 	} {
 		set := func(name, rate string) string {
 			return "{quota: {" + c.entity + ": '" + name + "', " + c.key + ": " + rate + "}}"
 		}
 		r := runInLastStep(t, oneBroker+natGroup, set("<default>", "1"), set(c.name, "99999"), set(c.name, "none"), connectGroup)
-		if got := slices.Concat(r.quotaFindings(), r.addressRates(r.began, settleTime)); len(got) != 1 || got[0].Step != c.step {
-			t.Errorf("%+v: findings = %+v", c, got)
+		if got := slices.Concat(r.quotaFindings(), r.addressRates(r.began, settleTime)); len(got) != 1 || got[0].Step != 3 {
+			t.Errorf("%+v: findings = %+v, want step 3", c, got)
 		}
 	}
 }

@@ -146,7 +146,10 @@ func (l *Ledger) noteHarm(period *Group, now time.Time) {
 		}
 		s.count += n
 		s.inStep += n
-		s.lastError = period.LastError
+		mayBeOfConnection := failsOnlyByRefusal(period.Spec) && period.Counts[fleet.CountDropped]+period.Counts[fleet.CountRefused] > 0
+		if s.lastError == "" || !mayBeOfConnection {
+			s.lastError = period.LastError
+		}
 	}
 	isInOutage := log.current[failures].hasFault && !period.hasRecovered()
 	needsMore := period.HidesThrottling() && !isInOutage && l.plan.ExceedsQuota(l.step.After, period.Spec)
