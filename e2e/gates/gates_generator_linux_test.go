@@ -75,7 +75,8 @@ type gateGroup struct {
 	otherKeys  []string
 }
 
-// gate is a healthy scenario with one change. A seed gives two, which differ only in whether the change does harm.
+// gate is a healthy scenario with one change, and perhaps a harmless decoy.
+// A seed gives two, which differ only in whether the change does harm.
 type gate struct {
 	seed    uint64
 	harmful bool
@@ -84,6 +85,7 @@ type gate struct {
 	// onCluster gives the lab two brokers and an engine.
 	onCluster bool
 	rand      *rand.Rand
+	extras    *rand.Rand // draws decoys and exceptions, and so changes no other draw
 
 	group   gateGroup
 	timeout time.Duration // of an until after the change
@@ -94,6 +96,9 @@ type gate struct {
 	form       gateForm
 	changeStep int           // the number of the first step that makes the change
 	cause      harness.Cause // that a failure of the harmful file must name, with changeStep
+
+	decoy        string // the action of a harmless second change, or ""
+	hasException bool   // the change removes an exception
 }
 
 const (
@@ -110,12 +115,14 @@ func newGate(seed uint64, harmful bool) *gate {
 		real:    seed%10 == 9,
 		onKafka: seed%10 == 0,
 		rand:    rand.New(rand.NewPCG(seed, 0)),
+		extras:  rand.New(rand.NewPCG(seed, 1)),
 		kind:    kind.name,
 	}
 	g.onCluster = (seed%10 == 5 || seed%10 == 6) && kind.name != "path" // a path's second broker is on its own
 	g.file.isCluster = g.onCluster
 	g.file.name = fmt.Sprintf("gate%d-%s", seed, g.either("harm", "twin"))
 	kind.draw(g)
+	g.drawDecoy()
 	g.addClients()
 	return g
 }

@@ -32,12 +32,19 @@ type gateTally struct {
 	right int    // of those, the ones with the right verdict
 
 	named, onKafka, onClusters int // failed files whose first cause is their change, and where those ran
+	withDecoy, withException   int // of those files
 }
 
 func (c *gateTally) addNamed(g *gate) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.named++
+	if g.decoy != "" {
+		c.withDecoy++
+	}
+	if g.hasException {
+		c.withException++
+	}
 	if g.onKafka {
 		c.onKafka++
 	}
@@ -147,8 +154,8 @@ func TestNoHarmfulChangePassesItsScenario(t *testing.T) {
 	t.Cleanup(func() { // after the subtests
 		t.Logf("%d seeds from %d. Harmful: %v. Twins: %v.", len(seeds), seeds[0], tallies[true], tallies[false])
 		harmful := tallies[true]
-		t.Logf("%d of %d failed files name their change first: %d on Kafka and %d on clusters.",
-			harmful.named, harmful.exits[1], harmful.onKafka, harmful.onClusters)
+		t.Logf("%d of %d failed files name their change first: %d on Kafka, %d on clusters, %d with a decoy, %d exceptions.",
+			harmful.named, harmful.exits[1], harmful.onKafka, harmful.onClusters, harmful.withDecoy, harmful.withException)
 		percent := gateVerdictPercent
 		if len(seeds) >= gateFullSeeds {
 			percent = gateFullPercent

@@ -37,6 +37,12 @@ func (g *gate) drawConnectionLimit() {
 			bounds = append(bounds, g.noneOrFew("refused"), g.noneOrFew("refused"))
 		}
 	}
+	if perIP && g.removesException() {
+		g.cause.By = "max.connections.per.ip"
+		g.file.addStep(g.configAction(fmt.Sprintf(`%[1]s: %[2]s, %[1]s.overrides: "%[3]s:100"`, g.cause.By, limit, gateAddress)))
+		g.addChange(bounds, g.configAction(g.cause.By+".overrides: "+harness.Pick(g.extras, `""`, `"10.1.0.8:100"`)))
+		return
+	}
 	g.addConfigChange(bounds, config)
 }
 
@@ -68,6 +74,10 @@ func (g *gate) drawConnectionRate() {
 		g.addConfigChange(bounds, g.listenerConfig("max.connection.creation.rate: ")+rate)
 	default:
 		g.group.from = gateAddress
-		g.addChange(bounds, fmt.Sprintf("quota: {ip: %s, connection_creation_rate: %s}", gateAddress, rate))
+		quota := fmt.Sprintf("quota: {ip: %s, connection_creation_rate: %s}", gateAddress, rate)
+		if !g.group.client.consumes() && g.removesException() { // a default would limit a feeder too
+			quota = g.addQuotaException("ip", gateAddress, g.cause.By, rate)
+		}
+		g.addChange(bounds, quota)
 	}
 }

@@ -3,6 +3,7 @@ package gates
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/harness"
@@ -38,6 +39,9 @@ func (g *gate) drawByteRate(key string, interval time.Duration) {
 		entities = append(entities, "user: alice", "user: alice, client-id: orders")
 	}
 	quota := fmt.Sprintf("quota: {%s, %s: %s}", harness.Pick(g.rand, entities...), key, rate)
+	if strings.Contains(quota, "{client-id") && g.removesException() {
+		quota = g.addQuotaException("client-id", "orders", key, rate)
+	}
 
 	window := 11 * time.Second
 	if !g.oneIn(5) {
@@ -81,9 +85,9 @@ func (g *gate) byteRateBounds() []gateBound {
 	return bounds
 }
 
-// addQuotaBeforeConnect sets the quota in the first step. The short form may check it as soon as the group is up.
+// addQuotaBeforeConnect sets the quota before the groups connect. The short form may check it as soon as the group is up.
 func (g *gate) addQuotaBeforeConnect(bound gateBound, quota string) {
-	g.changeStep = 1
+	g.changeStep = len(g.file.steps) + 1
 	g.file.addStep(quota)
 	if g.form == formShortWait && !g.startsJVM() && g.oneIn(2) { // a JVM's start would count in delay
 		g.file.addStep("connect: "+g.allGroups(), g.boundKeys(gateBound{until: g.allHealthy(), assert: bound.assert}))

@@ -174,12 +174,8 @@ func (g *gate) addReconnect(keys string) {
 // addConfigChange is addChange for a broker config. It is set dynamically, or by the restart that also tries it.
 func (g *gate) addConfigChange(bounds []gateBound, config string) {
 	g.cause.By, _, _ = strings.Cut(config, ":")
-	if g.onCluster {
-		g.addChange(bounds, fmt.Sprintf("config: {broker1: {%[1]s}, broker2: {%[1]s}}", config))
-		return
-	}
-	if g.form != formRestart || g.oneIn(3) {
-		g.addChange(bounds, fmt.Sprintf("config: {broker1: {%s}}", config))
+	if g.onCluster || g.form != formRestart || g.oneIn(3) {
+		g.addChange(bounds, g.configAction(config))
 		return
 	}
 	g.addHealthyStart()

@@ -22,6 +22,19 @@ func TestAFailedGateNamesOnlyItsCause(t *testing.T) {
 		text  string
 		cause harness.Cause
 	}{
+		"a removed exception": {
+			labWithConfig("max.connections.per.ip: 2") + "clients: {a: {count: 4, from: 10.1.0.7}}\nsteps:\n" +
+				"  - config: {broker1: {max.connections.per.ip.overrides: '10.1.0.7:100'}}\n" +
+				"  - config: {broker1: {max.connections.per.ip.overrides: ''}}\n" +
+				"  - {connect: a, until: {refused: 2}, timeout: 2m, assert: {connected: 100%}}\n",
+			harness.Cause{Kind: "limit", By: "max.connections.per.ip", Step: 2},
+		},
+		"a wildcard that outlasts a revocation": {
+			harness.WithAuthorizer + "acls: [" + harness.AliceWrites + `, {principal: "User:*", operation: WRITE, resource: "Topic:*"}]` +
+				"\nclients: {a: {count: 2, app: java-producer, every: 200ms, " + harness.AsAlice + "}}\n" + healthy +
+				"  - {acls: {remove: [" + harness.AliceWrites + "]}, until: {working: 2}, timeout: 2m, assert: {denied: '> 0'}}\n",
+			harness.Cause{Kind: "allow", By: "WRITE TOPIC:t"},
+		},
 		"a narrowed host": {
 			harness.AliceMayWrite + "clients: {a: {count: 2, behaviour: produce, " + harness.AsAlice + ", addresses: [10.1.0.127, 10.1.0.128]}}\n" + healthy +
 				`  - acls: {add: [{principal: "User:alice", host: 10.1.0.0/25, operation: WRITE, resource: "Topic:t"}], ` +
@@ -109,27 +122,24 @@ func TestAFailedGateNamesOnlyItsCause(t *testing.T) {
 func TestAFaultAndAnotherCauseAreToldApart(t *testing.T) {
 	t.Parallel()
 	kit.Long(t, "it waits for the clients' timeouts and for retransmissions")
-	withConfig := func(config string) string {
-		return strings.Replace(harness.StandardLab, "kind: broker", "kind: broker, config: {"+config+"}", 1)
-	}
 	const healthy = "steps:\n  - {connect: a, until: {connected: 100%}, timeout: 2m}\n"
 	for name, c := range map[string]struct {
 		text  string
 		cause harness.Cause
 	}{
 		"a cut that ends a re-authentication": {
-			withConfig("connections.max.reauth.ms: 3000") +
+			labWithConfig("connections.max.reauth.ms: 3000") +
 				"clients: {a: {count: 2, listener: SASL_SSL, user: alice, mechanism: PLAIN, behaviour: metadata, every: 1m}}\n" + healthy +
 				"  - {cut: [dc, broker1], until: {connected: 0}, timeout: 2m, assert: {connected: 100%}}\n",
 			harness.Cause{Kind: "network", By: "broker1,dc", Step: 2},
 		},
 		"an idle timeout on a lossy link": {
-			withConfig("connections.max.idle.ms: 2000") + "clients: {a: {count: 2, reconnect: java}}\n" + healthy +
+			labWithConfig("connections.max.idle.ms: 2000") + "clients: {a: {count: 2, reconnect: java}}\n" + healthy +
 				"  - {link: {dc: {loss: 0.1%}}, until: {dropped: '> 1', connected: 100%}, timeout: 2m, assert: {dropped: 0}}\n",
 			harness.Cause{Kind: "config", By: "connections.max.idle.ms", Step: 0},
 		},
 		"a dead link that makes connections idle": {
-			withConfig("connections.max.idle.ms: 5000") + "clients: {a: {count: 2, behaviour: metadata, every: 100ms}}\n" + healthy +
+			labWithConfig("connections.max.idle.ms: 5000") + "clients: {a: {count: 2, behaviour: metadata, every: 100ms}}\n" + healthy +
 				"  - {link: {dc: {loss: 100%}}, until: {connected: 0}, timeout: 2m, assert: {connected: 100%}}\n",
 			harness.Cause{Kind: "network", By: "dc", Step: 2},
 		},
