@@ -59,7 +59,10 @@ func (g *gate) drawDecoy() {
 
 // decoys returns harmless actions, without those that would undo the gate's change.
 func (g *gate) decoys() []string {
-	decoys := []string{"link: {dc: {loss: 0.1%}}", "link: {dc: {rtt: 30ms}}", g.configAction("message.max.bytes: 500000")}
+	decoys := []string{"link: {dc: {loss: 0.1%}}", "link: {dc: {rtt: 30ms}}"}
+	if !g.onCluster { // an engine has a fixed value
+		decoys = append(decoys, g.configAction("message.max.bytes: 500000"))
+	}
 	if g.cause.By != "max.connections" {
 		decoys = append(decoys, g.configAction("max.connections: 1000"))
 	}

@@ -94,8 +94,7 @@ func (r *run) limitFinding(same []reachedLimit) verdict.Finding {
 	othersMayHoldSlots := len(r.named) > 0 || r.vanished || len(r.groups()) == 0 // programs, or clients that have vanished
 	mayBeFilledByOthers := l.kind == verdict.CauseLimit && othersMayHoldSlots
 	f.IsCertain = l.kind == verdict.CauseRate || l.isPerAddress || mayBeFilledByOthers
-	f.IsWeak = l.kind != verdict.CauseLimit || fits // clients that something else keeps out fill queues and exceed rates
-	f.IsLasting = l.kind == verdict.CauseRate
+	f.IsWeak = l.kind == verdict.CauseQueue || fits
 	return f
 }
 
@@ -189,13 +188,11 @@ func (r *run) addressRates(began time.Time, window time.Duration) []verdict.Find
 			continue
 		}
 		harmed := verdict.Groups{g}
-		since := r.addressRateSince(quota, g)
+		since, origin := quotaOrigin(r.addressRateSince(quota, g), quota)
 		f := newFinding(verdict.CauseRate, quota.Name, harmed, since,
 			fmt.Sprintf("%s ran into the quota of %s: %s=%s", harmed.Who(), quota.Entity(), quota.Name, strconv.FormatFloat(rate, 'f', -1, 64)),
-			fmt.Sprintf("The clients made %s within %.0f s", textfmt.Plural(reached, "attempt"), period.Seconds()), quotaOrigin(since, quota))
+			fmt.Sprintf("The clients made %s within %.0f s", textfmt.Plural(reached, "attempt"), period.Seconds()), origin)
 		f.IsCertain = true
-		f.IsWeak = true // the attempts may be retries
-		f.IsLasting = true
 		found = append(found, f)
 	}
 	return found

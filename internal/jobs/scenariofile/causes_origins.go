@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strconv"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
@@ -63,9 +64,22 @@ func (r *run) originOfLimit(l *reachedLimit) (*plan.Step, string) {
 	case hadException(since.Before):
 		return since, fmt.Sprintf("Step %d removed their exception from %s", since.Number, kafkalimits.PerIPOverrides)
 	case slices.ContainsFunc(since.Configs, setsLimit):
-		return since, setBy(since)
+		return setBy(since, r.wasLower(since.Before, l))
 	}
 	return since, stepSentence(since)
+}
+
+// wasLower reports whether a limit had a lower value in an earlier state.
+func (r *run) wasLower(s *plan.State, l *reachedLimit) bool {
+	key := l.key
+	if key == kafkalimits.PerIPOverrides {
+		if earlier, isSet := r.overridesOf(s, l.broker)[l.address]; isSet {
+			return int(earlier) < l.slots()
+		}
+		key = kafkalimits.MaxPerIP
+	}
+	earlier, err := strconv.Atoi(s.Node(l.broker).Config(key))
+	return err == nil && earlier < l.slots()
 }
 
 // overridesOf returns a broker's limits for single addresses. The only host names in a lab are those of its nodes.
@@ -107,13 +121,19 @@ func (r *run) addressRateSince(quota plan.Quota, g *verdict.Group) *plan.Step {
 	return r.plan.Since(r.planned, func(s *plan.State) bool { return maps.Equal(ratesOf(s), now) })
 }
 
-// quotaOrigin says how a step has made a quota apply. It returns "" for nil.
-func quotaOrigin(s *plan.Step, q plan.Quota) string {
-	if s != nil && s.Before.Quotas()[q] != s.After.Quotas()[q] {
-		return setBy(s)
+// quotaOrigin is like [run.originOf], given the step since which a quota has applied, or nil.
+func quotaOrigin(s *plan.Step, q plan.Quota) (*plan.Step, string) {
+	if s == nil || s.Before.Quotas()[q] == s.After.Quotas()[q] {
+		return s, stepSentence(s)
 	}
-	return stepSentence(s)
+	earlier, wasSet := s.Before.Quotas()[q]
+	return setBy(s, wasSet && earlier < s.After.Quotas()[q])
 }
 
-// setBy names the step that has set a limit or a quota.
-func setBy(s *plan.Step) string { return fmt.Sprintf("Step %d set the limit", s.Number) }
+// setBy names the step that has set a limit or a quota. A step that has raised it is not at fault.
+func setBy(s *plan.Step, hasRaised bool) (*plan.Step, string) {
+	if hasRaised {
+		return nil, fmt.Sprintf("Step %d raised the limit, but not enough", s.Number)
+	}
+	return s, fmt.Sprintf("Step %d set the limit", s.Number)
+}

@@ -45,8 +45,9 @@ func (r *run) quotaFindings() []verdict.Finding {
 		if u.demand > 0 {
 			demand = fmt.Sprintf("The file's records need %.0f bytes a second of it, without headers", u.demand)
 		}
-		f := newFinding(verdict.CauseQuota, u.quota.Name, groups, u.since, fmt.Sprintf("%s %s the quota of %s: %s=%s",
-			groups.Title(), verb, u.quota.Entity(), u.quota.Name, strconv.FormatFloat(u.rate, 'f', -1, 64)), demand, quotaOrigin(u.since, u.quota))
+		since, origin := quotaOrigin(u.since, u.quota)
+		f := newFinding(verdict.CauseQuota, u.quota.Name, groups, since, fmt.Sprintf("%s %s the quota of %s: %s=%s",
+			groups.Title(), verb, u.quota.Entity(), u.quota.Name, strconv.FormatFloat(u.rate, 'f', -1, 64)), demand, origin)
 		f.IsCertain = slices.ContainsFunc(groups, r.hasSuffered)
 		f.IsWeak = !isKnown
 		found = append(found, f)

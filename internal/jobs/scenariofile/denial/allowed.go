@@ -11,12 +11,12 @@ import (
 )
 
 // ExplainAllowed says what allows the clients that have all the permissions that they need after a step. Each result is
-// a denial that did not happen. If the latest revocation was aimed at some of the requests, it leaves out the others.
+// a denial that did not happen. It leaves out requests that the latest revocation was not aimed at.
 func ExplainAllowed(p *plan.Plan, last *plan.Step, requests []Request) []Denial {
 	h := newHistory(p, last)
 	var reasons []reason
 	allowed := map[reason][]Request{}
-	for _, r := range h.preferRevoked(h.withoutDeniedClients(requests)) {
+	for _, r := range h.onlyRevoked(h.withoutDeniedClients(requests)) {
 		why := reason{Query: r.Query}
 		why.Client = netip.Addr{}
 		if deciding := h.decide(last.Number, r).Deciding; deciding != nil {
@@ -52,22 +52,18 @@ func (h *history) withoutDeniedClients(requests []Request) []Request {
 	})
 }
 
-// preferRevoked returns the requests with the principal and the resource type of the latest revocation, or else all.
-func (h *history) preferRevoked(requests []Request) []Request {
+// onlyRevoked returns the requests with the principal and the resource type of the latest revocation, if a step has one.
+func (h *history) onlyRevoked(requests []Request) []Request {
 	step := h.plan.Latest(h.last, func(s *plan.Step) bool { return len(s.Revocations()) > 0 })
 	if step == nil {
 		return requests
 	}
 	revocations := step.Revocations()
-	revoked := slices.DeleteFunc(slices.Clone(requests), func(r Request) bool {
+	return slices.DeleteFunc(slices.Clone(requests), func(r Request) bool {
 		return !slices.ContainsFunc(revocations, func(b acl.Binding) bool {
 			return b.Type == r.Type && (b.Principal == r.Principal || b.Principal == acl.Everybody)
 		})
 	})
-	if len(revoked) == 0 {
-		return requests
-	}
-	return revoked
 }
 
 func (h *history) describeAllowed(why reason, requests []Request) Denial {

@@ -25,7 +25,7 @@ type untriedChange struct {
 	needs plan.Needs // what is left to do; the zero value once the group has met the change
 	// applies is set for a changed setting. Any other change, such as an outage, applies once the group runs.
 	applies bool
-	// wasLockedOut is set if the group had no connection before the step. It may then connect while the action still runs.
+	// wasLockedOut is set if the group was kept out before the step. It may then connect while the action still runs.
 	wasLockedOut bool
 	checked      bool // a condition has passed since the group met the change
 

@@ -34,6 +34,15 @@ func (f *Finding) rank() int {
 	return f.Step
 }
 
+// mayFollowFromRetries reports whether the finding is a connection rate, and another one keeps some of its clients out.
+func (f *Finding) mayFollowFromRetries(found []Finding) bool {
+	return f.Kind == CauseRate && slices.ContainsFunc(found, func(other Finding) bool {
+		causesRetries := slices.Contains([]CauseKind{CauseLimit, CauseLogin, CauseCertificate}, other.Kind)
+		sharesGroup := slices.ContainsFunc(f.Groups, func(name string) bool { return slices.Contains(other.Groups, name) })
+		return causesRetries && sharesGroup && !other.IsWeak
+	})
+}
+
 // Unmet is a check that did not pass.
 type Unmet struct {
 	Condition *topology.Check // nil for the check of a program's exit
@@ -61,17 +70,18 @@ func (f *Failure) SelectCauses(found []Finding) (causes, others []Cause) {
 		explainsCheck := func(u Unmet) bool { return f.explains(finding, u) }
 		return finding.Kind == CauseMemory || slices.ContainsFunc(f.Checks, explainsCheck)
 	}
+	isWeak := func(finding *Finding) bool { return finding.IsWeak || finding.mayFollowFromRetries(found) }
 	hasStrong := false
 	highestRank := 0
 	for i := range found {
 		if finding := &found[i]; explains(finding) {
-			hasStrong = hasStrong || !finding.IsWeak
+			hasStrong = hasStrong || !isWeak(finding)
 			highestRank = max(highestRank, finding.rank())
 		}
 	}
 	for i := range found {
 		finding := &found[i]
-		isBest := !finding.IsWeak || !hasStrong && finding.rank() == highestRank
+		isBest := !isWeak(finding) || !hasStrong && finding.rank() == highestRank
 		switch {
 		case isBest && explains(finding):
 			causes = append(causes, finding.Cause)
@@ -86,13 +96,20 @@ func (f *Failure) SelectCauses(found []Finding) (causes, others []Cause) {
 func (f *Failure) explains(finding *Finding, u Unmet) bool {
 	switch c := u.Condition; {
 	case finding.Kind == CauseAllow:
-		return u.ExpectsDenials() && slices.ContainsFunc(f.Groups.coveredBy(c), finding.isAbout)
+		return u.ExpectsDenials() && f.Groups.coveredBy(c).lackDenials(finding, c)
 	case c == nil, c.Metric.Prefix == condition.ProgramPrefix:
 		return len(finding.Groups) == 0 || finding.isOfLab()
 	case c.Metric.Prefix == condition.GroupPrefix:
 		return f.Groups.explainsClientMetric(&finding.Cause, c, u.Result)
 	}
 	return f.explainsNodeMetric(finding, u)
+}
+
+// lackDenials reports whether an ALLOW can be why a condition on the groups failed. If it has counted some denials, the
+// allowed clients may be bystanders.
+func (all Groups) lackDenials(allow *Finding, c *topology.Check) bool {
+	hasCounted := slices.Contains(denials.boundedBy(), c.Metric.Name) && all.sum(false).Counts[fleet.CountDenied] > 0
+	return !hasCounted && slices.ContainsFunc(all, allow.isAbout)
 }
 
 // explainsNodeMetric reports whether a finding can be why a condition on a node or a subnet did not pass. Clients that

@@ -74,6 +74,8 @@ func TestAWeakFindingIsTheCauseOnlyForLackOfABetterOne(t *testing.T) {
 	early := Finding{Cause: cause("early", "a", 2), IsWeak: true}
 	late := Finding{Cause: cause("late", "a", 3), IsWeak: true}
 	lasting := Finding{Cause: cause("lasting", "a", 0), IsWeak: true, IsLasting: true, IsCertain: true}
+	rate := Finding{Cause: cause("rate", "a", 4)}
+	rate.Kind = CauseRate
 	isNamed := func(c Cause, by string) bool { return c.By == by }
 	for _, c := range []struct {
 		found          []Finding
@@ -81,6 +83,8 @@ func TestAWeakFindingIsTheCauseOnlyForLackOfABetterOne(t *testing.T) {
 	}{
 		{[]Finding{late, lasting, strong}, []string{"strong"}, []string{"lasting"}},
 		{[]Finding{early, late, elsewhere}, []string{"late"}, []string{"elsewhere"}},
+		{[]Finding{strong, rate}, []string{"strong"}, []string{"rate"}},
+		{[]Finding{elsewhere, lasting, rate}, []string{"rate"}, []string{"elsewhere", "lasting"}},
 		{[]Finding{late, lasting}, []string{"lasting"}, nil},
 	} {
 		causes, others := failureOf(t, "a.connected: 100%").SelectCauses(c.found)
@@ -116,5 +120,13 @@ func TestACauseDoesNotCountClientsThatHaveNotStarted(t *testing.T) {
 	g := &Group{Tally: &fleet.Tally{Connected: 10, Waiting: 4, NotDue: 46}, Spec: &topology.Clients{Name: "a", Count: 60}}
 	if got, want := (Groups{g}).Who(), "4 of 60 clients of group a"; got != want {
 		t.Errorf("Who = %q, want %q", got, want)
+	}
+}
+
+func TestTheAllowOfABystanderDoesNotExplainTooFewDenials(t *testing.T) {
+	f := failureOf(t, "denied: 9")
+	f.Groups[1].Counts[fleet.CountDenied] = 5
+	if causes, _ := f.SelectCauses([]Finding{{Cause: Cause{Kind: CauseAllow, Groups: []string{"a"}}}}); len(causes) > 0 {
+		t.Errorf("causes = %v, want none", causes)
 	}
 }

@@ -62,7 +62,7 @@ func (h *History) add(period *Group, now time.Time) {
 	if period.GaveUp < period.Spec.Count {
 		h.ranUntil = now
 	}
-	h.service.unserved = period.overdue()
+	h.service.note(period, h.Served)
 	if period.Counts[fleet.CountFailed] > 0 {
 		h.LoginError = period.LastError
 	}

@@ -14,11 +14,15 @@ import (
 // service compares the clients of a group that lack service with what the file expects. A connect resets it.
 type service struct {
 	unserved int // at the latest reading
-	// expected is how many lacked service when a condition last expected that. It falls as they recover.
+	// starting is how many more were still connecting then, if the group has not been served as a whole. They count if
+	// it is disconnected next.
+	starting int
+	// expected is how many lacked service when a condition last expected that. It falls as they recover,
+	// and at an action that may have ended their outage.
 	expected int
 	// isCovered is set if a condition of the group's latest step expects or allows the clients that lack service.
 	isCovered bool
-	// isLockedOut is set if that step ended without a connection of the group, as a condition expected.
+	// isLockedOut is set if that step had all attempts of the group rejected, as a condition expected.
 	isLockedOut bool
 }
 
@@ -39,10 +43,12 @@ func (g *Group) overdue() int {
 	return n
 }
 
-// isConnecting reports whether clients wait for a connection, but not yet long enough to count as unserved.
-func (g *Group) isConnecting() bool {
-	canConnect := g.Spec.App == nil && !g.stopped && !g.stalls()
-	return canConnect && g.GaveUp+g.Waiting > g.overdue()
+// connecting returns how many clients wait for a connection, and are not overdue yet.
+func (g *Group) connecting() int {
+	if g.Spec.App != nil || g.stopped || g.stalls() {
+		return 0
+	}
+	return g.GaveUp + g.Waiting - g.overdue()
 }
 
 // healthMetric returns the metric that counts the group's served clients.
@@ -69,26 +75,52 @@ func (l *Ledger) judgeService(passed []topology.Check) {
 		}
 		s := &l.history(g.Spec.Name).service
 		s.isCovered = isExpected || isAllowed
-		s.isLockedOut = isExpected && g.established() == 0
-		if isExpected || g.Lacking() < s.expected {
+		s.isLockedOut = isExpected && g.isLockedOut()
+		mayRepair := l.step.Action != topology.ActionNone && !l.step.Does.Connects
+		switch {
+		case isExpected, isAllowed && !g.hasUntil: // an until ends while others are still on their way
 			s.expected = g.Lacking()
+		case mayRepair:
+			s.expected = min(s.expected, g.GaveUp)
+		default:
+			s.expected = min(s.expected, g.Lacking())
 		}
 	}
 }
 
-// wasLockedOut reports whether the previous step ended without a connection of a group, as a condition expected.
+// note records a reading of a running group.
+func (s *service) note(period *Group, wasServed bool) {
+	s.unserved = period.overdue()
+	s.starting = 0
+	if !wasServed && period.Spec.Lifetime == 0 {
+		s.starting = period.connecting()
+	}
+}
+
+// isLockedOut reports whether the group has no connection, and no attempt that could succeed without a change.
+func (g *Group) isLockedOut() bool {
+	isRefused := g.Counts[fleet.CountRefused] > 0 && g.Open == 0
+	isRejected := isRefused || g.Counts[fleet.CountFailed] > 0
+	return isRejected && g.established()+g.Counts[fleet.CountOpened] == 0
+}
+
+// wasLockedOut reports whether the previous step had all attempts of a group rejected, as a condition expected.
 func (l *Ledger) wasLockedOut(group string) bool {
 	h := l.histories[group]
 	return h != nil && h.service.isLockedOut
 }
 
-// expectsUnserved reports whether a condition on a group says that clients lack service.
+// expectsUnserved reports whether a condition would be false with a group served, and the others as they are.
 func (all Groups) expectsUnserved(c *topology.Check, g *Group) bool {
 	switch c.Metric.Name {
-	case "connected", "working":
-		return isFalseAt(c, all.wholeOf(c))
-	case "waiting":
-		return isFalseAt(c, 0)
+	case "connected", "working", "waiting":
+		others := 0
+		for _, other := range all {
+			if other != g && other.isMeasuredBy(c) {
+				others += other.Lacking()
+			}
+		}
+		return isFalseAt(c, all.gaugeWith(c, 0)) && isFalseAt(c, all.gaugeWith(c, others))
 	case "dropped", "timeouts": // clients that reconnect should be served again
 		return g.GaveUp > 0 && all.expectsEventsOf(c, g)
 	case "refused", "failed":
@@ -112,22 +144,26 @@ func (all Groups) expectsEventsOf(c *topology.Check, g *Group) bool {
 // Example: connected: ">= 90%".
 func (all Groups) allowsUnserved(c *topology.Check, g *Group) bool {
 	isLowerBound := c.Metric.Name == g.healthMetric() && isFalseAt(c, 0)
-	allowsSome := c.Value < all.wholeOf(c)
+	allowsSome := c.Value < all.gaugeWith(c, 0)
 	return isLowerBound && allowsSome && all.Check("assert", c).Outcome != Failed
 }
 
-// wholeOf returns the value of connected or working if all clients that a condition covers are served.
-func (all Groups) wholeOf(c *topology.Check) float64 {
-	if c.Metric.Unit == condition.Share {
-		return condition.Whole
-	}
+// gaugeWith returns the value of connected, working or waiting if so many of a condition's clients lack service.
+func (all Groups) gaugeWith(c *topology.Check, lacking int) float64 {
 	clients := 0
 	for _, g := range all {
 		if g.isMeasuredBy(c) && !g.stopped && !g.stalls() {
 			clients += g.Spec.Count
 		}
 	}
-	return float64(clients)
+	value := float64(clients - lacking)
+	if c.Metric.Name == "waiting" {
+		value = float64(lacking)
+	}
+	if c.Metric.Unit == condition.Share {
+		return condition.Whole * value / float64(max(clients, 1))
+	}
+	return value
 }
 
 func isFalseAt(c *topology.Check, value float64) bool {
@@ -137,12 +173,15 @@ func isFalseAt(c *topology.Check, value float64) bool {
 // awaitsService reports whether only a wait can tell if clients that no condition accounts for are served.
 func (g *Group) awaitsService() bool {
 	s := g.History.service
-	return g.isConnecting() && !s.isCovered && g.GaveUp+g.Waiting > s.expected
+	return g.connecting() > 0 && !s.isCovered && g.GaveUp+g.Waiting > s.expected
 }
 
 // unexpectedlyUnserved describes the group's clients that are not served at the end, unless the file expects that.
 func (g *Group) unexpectedlyUnserved() []string {
 	s := g.History.service
+	if g.stopped {
+		s.unserved += s.starting
+	}
 	if s.isCovered || s.unserved <= s.expected {
 		return nil
 	}

@@ -24,6 +24,10 @@ func TestClientsAndApplicationsThatAreNotServedAtTheEndAreUnchecked(t *testing.T
 		{"{for: 1s, assert: {HEALTH: 0}}, {for: 1s}", "skk", 0},
 		{"{for: 1s, assert: {HEALTH: 0}}, {for: 1s}, {for: 1s}", "sksk", 1},
 		{"{for: 1s, assert: {HEALTH: 0}}, {disconnect: a}, {connect: a, for: 1s}", "skgk", 1},
+		{"{for: 1s, assert: {HEALTH: 0}}, {connect: other}", "skk", 0},
+		{"{for: 1s, assert: {HEALTH: 0}}, {connect: other}, {disconnect: other}", "skkk", 1},
+		{"{for: 1s, assert: {HEALTH: 0}}, {connect: other}, {disconnect: other}", "sggg", 0},
+		{"{disconnect: a}", "wg", 1},
 		{"{for: 1s}, {disconnect: a}", "skg", 1},
 		{"{for: 1s}, {disconnect: a}", "ssg", 0},
 	} {
@@ -76,12 +80,31 @@ func TestALaterStepKeepsOnlyTheNumberOfClientsThatAConditionExpected(t *testing.
 	}
 }
 
-func TestRefusalsOfOneGroupDoNotAccountForAnother(t *testing.T) {
+func TestTheLockoutOfOneGroupDoesNotAccountForAnother(t *testing.T) {
 	app := groupOf("busy", &fleet.Tally{Counts: counts{fleet.CountRefused: 2}})
 	flood := groupOf("other", &fleet.Tally{Counts: counts{fleet.CountRefused: 8}})
-	for text, want := range map[string]bool{"refused > 0": false, "refused = 10": true, "busy.refused > 0": true} {
+	for text, want := range map[string]bool{
+		"refused > 0": false, "refused = 10": true, "busy.refused > 0": true,
+		"waiting > 0": false, "connected < 100%": false, "waiting = 20": true, "connected < 50%": true,
+	} {
 		if got := (Groups{app, flood}).expectsUnserved(parseCheck(t, text), app); got != want {
 			t.Errorf("expectsUnserved(%s) = %t, want %t", text, got, want)
+		}
+	}
+}
+
+func TestAGroupThatIsOnlySlowToConnectIsNotLockedOut(t *testing.T) {
+	for _, c := range []struct {
+		counts      counts
+		isLockedOut bool
+	}{
+		{counts{}, false},
+		{counts{fleet.CountRefused: 5}, false},
+		{counts{fleet.CountFailed: 1}, true},
+		{counts{fleet.CountFailed: 1, fleet.CountOpened: 1}, false},
+	} {
+		if got := groupOf("busy", &fleet.Tally{Open: 5, Opening: 5, Counts: c.counts}).isLockedOut(); got != c.isLockedOut {
+			t.Errorf("%+v: isLockedOut = %t", c, got)
 		}
 	}
 }
