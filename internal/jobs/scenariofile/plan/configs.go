@@ -205,3 +205,20 @@ func checkSettings(lab *topology.Lab, n *topology.Node, place string, settings [
 	}
 	return errors.Join(problems...)
 }
+
+// ineffectiveDeletions describes the config steps that delete a config which is only static, and so stays in effect.
+func (p *Plan) ineffectiveDeletions() []string {
+	var lines []string
+	for i := range p.Steps {
+		s := &p.Steps[i]
+		for _, c := range s.Configs {
+			before := s.Before.Node(c.Node)
+			isOnlyStatic := before.Dynamic[c.Key].Value == "" && before.Static.Config[c.Key] != ""
+			if s.Action == topology.ActionConfig && c.Value == "" && isOnlyStatic {
+				lines = append(lines, fmt.Sprintf(`%s: %s stays in effect on %s, because a config step deletes only a dynamic `+
+					`value; use {restart: %[3]s, with: {config: {%[2]s: ""}}}`, c.At, c.Key, c.Node))
+			}
+		}
+	}
+	return lines
+}

@@ -155,3 +155,18 @@ func TestTheACLsOfASnapshotBuildCanBeExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestDeletingAConfigThatIsOnlyStaticIsUnchecked(t *testing.T) {
+	const deletion = "{config: {b: {max.connections: ''}}}"
+	for steps, want := range map[string]int{
+		deletion: 1,
+		"{config: {b: {max.connections: 9}}}, " + deletion:    0,
+		"{restart: b, with: {config: {max.connections: ''}}}": 0,
+	} {
+		p := mustPlan(t, "name: s\nnodes: {b: {kind: broker, config: {max.connections: 5}}}\nsubnets: {dc: {cidr: 10.1.0.0/24}}\n"+
+			"clients: {a: {count: 1}}\nsteps: ["+steps+", {connect: a, until: {connected: 1}}]\n")
+		if len(p.Unapplied) != want {
+			t.Errorf("%s: Unapplied = %q, want %d entries", steps, p.Unapplied, want)
+		}
+	}
+}

@@ -79,7 +79,7 @@ func New(path string, lab *topology.Lab, o Flags) (*Plan, error) {
 	}
 	affecting, others := labconfig.Unapplied(lab)
 	p.Replaced = labconfig.Replaced(lab)
-	affecting = append(affecting, p.defaultSuperUsers()...)
+	affecting = slices.Concat(affecting, p.defaultSuperUsers(), p.ineffectiveDeletions())
 	p.Unapplied = slices.Concat(affecting, p.Replaced.Unchecked())
 	p.Warnings = slices.Concat(c.warnings, affecting, others)
 	if err := p.addRunner(); err != nil {
