@@ -11,7 +11,7 @@ import (
 )
 
 // ExplainAllowed says what allows the clients that have all the permissions that they need after a step. Each result is
-// a denial that did not happen. It leaves out requests that the latest revocation was not aimed at.
+// a denial that did not happen. It leaves out requests that the steps' revocations were not aimed at.
 func ExplainAllowed(p *plan.Plan, last *plan.Step, requests []Request) []Denial {
 	h := newHistory(p, last)
 	var reasons []reason
@@ -52,13 +52,15 @@ func (h *history) withoutDeniedClients(requests []Request) []Request {
 	})
 }
 
-// onlyRevoked returns the requests with the principal and the resource type of the latest revocation, if a step has one.
+// onlyRevoked returns the requests with the principal and the resource type of a revocation, if a step has one.
 func (h *history) onlyRevoked(requests []Request) []Request {
-	step := h.plan.Latest(h.last, func(s *plan.Step) bool { return len(s.Revocations()) > 0 })
-	if step == nil {
+	var revocations []acl.Binding
+	for i := range h.last.Number {
+		revocations = append(revocations, h.plan.Steps[i].Revocations()...)
+	}
+	if len(revocations) == 0 {
 		return requests
 	}
-	revocations := step.Revocations()
 	return slices.DeleteFunc(slices.Clone(requests), func(r Request) bool {
 		return !slices.ContainsFunc(revocations, func(b acl.Binding) bool {
 			return b.Type == r.Type && (b.Principal == r.Principal || b.Principal == acl.Everybody)

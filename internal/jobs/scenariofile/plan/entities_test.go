@@ -122,6 +122,6 @@ func TestAConfigStepIsValidatedAsOneChange(t *testing.T) {
 		"on Kafka":         {kafka: true, steps: "{config: {b: {" + zero + ", " + overrides + "}}}"},
 		"invalid":          {steps: "{config: {b: {" + zero + "}}}", refused: "can be set to zero only if"},
 		"invalid deletion": {steps: "{config: {b: {" + zero + ", " + overrides + "}}}, " + remove, refused: "can be set to zero only if"},
-		"static value":     {config: zero + ", " + overrides, steps: remove},
+		"static value":     {config: zero + ", " + overrides, steps: remove, warning: "stays in effect"},
 	})
 }

@@ -39,7 +39,8 @@ func (f *Finding) mayFollowFromRetries(found []Finding) bool {
 	return f.Kind == CauseRate && slices.ContainsFunc(found, func(other Finding) bool {
 		causesRetries := slices.Contains([]CauseKind{CauseLimit, CauseLogin, CauseCertificate}, other.Kind)
 		sharesGroup := slices.ContainsFunc(f.Groups, func(name string) bool { return slices.Contains(other.Groups, name) })
-		return causesRetries && sharesGroup && !other.IsWeak
+		keepsOut := !other.IsWeak || other.IsLasting
+		return causesRetries && sharesGroup && keepsOut
 	})
 }
 

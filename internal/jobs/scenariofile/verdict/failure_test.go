@@ -84,7 +84,8 @@ func TestAWeakFindingIsTheCauseOnlyForLackOfABetterOne(t *testing.T) {
 		{[]Finding{late, lasting, strong}, []string{"strong"}, []string{"lasting"}},
 		{[]Finding{early, late, elsewhere}, []string{"late"}, []string{"elsewhere"}},
 		{[]Finding{strong, rate}, []string{"strong"}, []string{"rate"}},
-		{[]Finding{elsewhere, lasting, rate}, []string{"rate"}, []string{"elsewhere", "lasting"}},
+		{[]Finding{lasting, rate}, []string{"lasting"}, []string{"rate"}},
+		{[]Finding{elsewhere, late, rate}, []string{"rate"}, []string{"elsewhere"}},
 		{[]Finding{late, lasting}, []string{"lasting"}, nil},
 	} {
 		causes, others := failureOf(t, "a.connected: 100%").SelectCauses(c.found)
