@@ -48,7 +48,11 @@ func TestLongNoWellFormedRequestPanics(t *testing.T) {
 			if mode == "proxy" {
 				kafka = startKafka(t)
 			}
-			for seed := *propertySeed; seed < *propertySeed+*propertySeeds && !t.Failed(); seed++ {
+			seeds := *propertySeeds
+			if mode == "proxy" && os.Getenv("BROKERLAB_SOAK") != "1" {
+				seeds = min(seeds, 4) // in front of Kafka, one seed can take minutes
+			}
+			for seed := *propertySeed; seed < *propertySeed+seeds && !t.Failed(); seed++ {
 				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 					if mode == "standalone" {
 						sendEveryVersion(t, seed, nil)
