@@ -111,7 +111,7 @@ func (l *configLoader) resolveValues() bool {
 		switch reason := l.settings[key].unknownReason; {
 		case reason == "":
 		case affectsBroker(key):
-			l.addProblem(key, "the value is not known: %s; supply it with -o %s=VALUE", reason, key)
+			l.addProblem(key, "the value is not known: %s; supply it with --set %s=VALUE", reason, key)
 		default:
 			delete(l.settings, key)
 		}

@@ -54,7 +54,7 @@ func TestBrokerStartsFromComposeServiceWithMountedJAASFile(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "jaas.conf"), []byte(jaasFile), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	const want = "server.properties:9: super.users: the value is not known: it needs the variable UNSET_BOSS, which is not set; supply it with -o super.users=VALUE"
+	const want = "server.properties:9: super.users: the value is not known: it needs the variable UNSET_BOSS, which is not set; supply it with --set super.users=VALUE"
 	if _, err := broker.LoadServiceConfig(path, "kafka", nil, true); fmt.Sprint(err) != want {
 		t.Errorf("LoadServiceConfig = %v, want %s", err, want)
 	}

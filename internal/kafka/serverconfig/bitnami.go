@@ -33,8 +33,8 @@ var bitnamiAlias = regexp.MustCompile(`\AKAFKA_((ADVERTISED_)?LISTENERS|LISTENER
 var bitnamiFile = regexp.MustCompile(`\AKAFKA_(CFG_SASL_ENABLED_MECHANISMS|OPTS|KRAFT_CLUSTER_ID|(INTER_BROKER|CONTROLLER|CLIENT)_(USER|PASSWORD)S?|` +
 	`CERTIFICATE_PASSWORD|TLS_(TRUSTSTORE_FILE|TYPE|CLIENT_AUTH))_FILE\z`)
 
-// bitnami maps the variables as Bitnami's image does. Unless known, the image is only inferred from KAFKA_CFG_* variables.
-func (m *image) bitnami(known bool) {
+// bitnamiProperties reads the _FILE variables, and sets the cluster ID and the properties of KAFKA_CFG_* variables.
+func (m *image) bitnamiProperties() {
 	for _, name := range m.names() {
 		if v := m.variables[name]; bitnamiFile.MatchString(name) && v.Value != "" {
 			delete(m.variables, name)
@@ -48,6 +48,11 @@ func (m *image) bitnami(known bool) {
 			m.set(key, m.variables[name])
 		}
 	}
+}
+
+// bitnami maps the variables as Bitnami's image does. Unless known, the image is only inferred from KAFKA_CFG_* variables.
+func (m *image) bitnami(known bool) {
+	m.bitnamiProperties()
 	for _, name := range m.names() {
 		v, key := m.variables[name], apacheKey(name)
 		_, bare, _ := kafkaconfig.SplitListener(key)
@@ -62,6 +67,11 @@ func (m *image) bitnami(known bool) {
 			m.warn(place(v), "%s has no effect in Bitnami's image, which reads KAFKA_CFG_%s", name, strings.TrimPrefix(name, "KAFKA_"))
 		}
 	}
+	m.bitnamiSecurity()
+}
+
+// bitnamiSecurity adds the TLS and SASL settings that the listeners still lack.
+func (m *image) bitnamiSecurity() {
 	for listener, protocol := range m.protocols() {
 		if strings.HasSuffix(protocol, "SSL") {
 			m.bitnamiTLS(listener, protocol)

@@ -1,6 +1,7 @@
 package serverconfig
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -29,6 +30,15 @@ func WhyIncomplete(c *Config) string { return c.incomplete }
 
 // IsOverridden reports whether the value of a key is from --set.
 func IsOverridden(c *Config, key string) bool { return c.Where(key) == overrideFlag }
+
+// WrittenName returns a listener's name as the user wrote it: tls for the TLS-9093 of a Kafka resource.
+func WrittenName(c *Config, l Listener) string {
+	name, hasPort := strings.CutSuffix(l.Name, fmt.Sprint("-", l.Port))
+	if c.Release.Resource == "" || !hasPort {
+		return l.Name
+	}
+	return strings.ToLower(name)
+}
 
 // ForUsers returns the configuration without the listeners that Strimzi keeps for itself.
 func (c *Config) ForUsers() *Config {

@@ -118,10 +118,15 @@ func fromService(name string, s *container.Service, warnings []string, o Options
 	}
 	f.Warnings, f.Release = append(warnings, f.Warnings...), imageRelease(s.Image)
 	switch {
+	case s.Built:
+		f.warnIncomplete(where, `it has "build:", and the image that it builds may have other settings`)
 	case s.Partial:
 		f.warnIncomplete(where, "it has no image, so another Compose file has the rest of it; docker compose config merges the files")
 	case !apacheImage.MatchString(s.Image.Value) && !bitnamiImage.MatchString(s.Image.Value):
 		f.warnIncomplete(where, "the image is not Apache's, Confluent's or Bitnami's, and may have other defaults or variable names")
+	}
+	if s.AbsentEnvFile != "" && !o.Local {
+		f.warnIncomplete(where, fmt.Sprintf("its optional env_file %.100q is missing here, and may have more settings", s.AbsentEnvFile))
 	}
 	if s.Command != "" {
 		f.warnIncomplete(where, "its command is not read, and may change the configuration")

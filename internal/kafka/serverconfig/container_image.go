@@ -98,10 +98,13 @@ func fromContainer(s *container.Service, where string, o Options) (*File, error)
 		}
 	}
 	hasCFG := hasKey(s.Variables, bitnamiKey, func(key string) bool { return key != "" })
-	if known := bitnamiImage.MatchString(s.Image.Value); known || hasCFG && !apacheImage.MatchString(s.Image.Value) {
+	switch known := bitnamiImage.MatchString(s.Image.Value); {
+	case hasCFG && o.readsBothKinds:
+		m.bothKinds()
+	case known, hasCFG && !apacheImage.MatchString(s.Image.Value):
 		m.bitnami(known)
-	} else {
-		m.apache()
+	default:
+		m.apache(m.names())
 	}
 	if store := m.variables["KAFKA_SSL_TRUSTSTORE_FILENAME"]; o.Compare && !strings.HasSuffix(m.value("ssl.truststore.location"), store.Value) {
 		m.set("ssl.truststore.filename", store)
@@ -142,7 +145,12 @@ func (m *image) set(key string, v container.Variable) {
 		m.warn(place(v), `%s: the image writes the value as UTF-8, but Kafka reads it as ISO 8859-1; write characters outside ASCII as \uXXXX`, v.Name)
 	}
 	if _, name, _ := kafkaconfig.SplitListener(key); v.Assumed != "" && decidesAccess(name) {
-		m.warn(place(v), "%s: the value assumes that %s is not set where the container starts", v.Name, v.Assumed)
+		why := fmt.Sprintf("%s: the value assumes that %s is not set where the container starts", v.Name, v.Assumed)
+		if key == keyAuthorizer {
+			m.warnIncomplete(place(v), why)
+		} else {
+			m.warn(place(v), "%s", why)
+		}
 	}
 }
 
@@ -155,9 +163,10 @@ func (m *image) derive(key, variable string) {
 
 var listenerHost = regexp.MustCompile(`://[^:]*:`)
 
-func (m *image) apache() {
+// apache maps the named variables as Apache's image does.
+func (m *image) apache(names []string) {
 	m.derive("cluster.id", "CLUSTER_ID")
-	for _, name := range m.names() {
+	for _, name := range names {
 		if key := apacheKey(name); key != "" {
 			m.set(key, m.variables[name])
 		}

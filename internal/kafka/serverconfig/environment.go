@@ -1,22 +1,45 @@
 package serverconfig
 
 import (
+	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
-// FromEnvironment reads this process's variables like an environment file: as Apache's image does, or as Bitnami's if
-// there are KAFKA_CFG_* variables.
+// FromEnvironment reads this process's variables as Apache's image does. If there are KAFKA_CFG_* variables, it reads
+// Bitnami's too.
 func FromEnvironment() (*File, error) {
 	service := &container.Service{Variables: map[string]container.Variable{}}
 	for _, entry := range os.Environ() {
 		name, value, _ := strings.Cut(entry, "=")
 		service.Variables[name] = container.Variable{Name: name, Value: value, File: "$" + name}
 	}
-	return fromContainer(service, "the environment", Options{Local: true})
+	return fromContainer(service, "the environment", Options{Local: true, readsBothKinds: true})
+}
+
+// onlyBitnami matches the variables of Bitnami's image that are no broker config by Apache's rules.
+var onlyBitnami = regexp.MustCompile(`\AKAFKA_(CFG_.*|ENABLE_KRAFT|KRAFT_CLUSTER_ID|CLIENT_LISTENER_NAME|CERTIFICATE_PASSWORD|` +
+	`(INTER_BROKER|CONTROLLER|CLIENT)_(USER|PASSWORD)S?|TLS_(TYPE|\w+STORE_FILE|\w*CLIENT_AUTH))\z`)
+
+// bothKinds maps Bitnami's variables and then Apache's, which win. Bitnami's defaults apply only to KAFKA_CFG_LISTENERS, so
+// that a stray variable does not change how the clients of other listeners authenticate.
+func (m *image) bothKinds() {
+	m.bitnamiProperties()
+	bitnami := maps.Clone(m.Settings)
+	m.apache(slices.DeleteFunc(m.names(), onlyBitnami.MatchString))
+	for _, key := range slices.Sorted(maps.Keys(bitnami)) {
+		if used := m.Settings[key]; used.Value != bitnami[key].Value {
+			m.warn(bitnami[key].Where, "has no effect, because %s sets %s too", used.Where, key)
+		}
+	}
+	m.bitnamiSecurity()
+	if m.Settings[keyListeners] != bitnami[keyListeners] {
+		maps.DeleteFunc(m.Settings, func(_ string, s Setting) bool { return s.IsImageDefault })
+	}
 }
 
 // UnusedVariables returns the sorted names of this process's variables that would give a broker config another value than it

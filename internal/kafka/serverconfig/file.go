@@ -64,6 +64,8 @@ type Options struct {
 	Compare bool
 	// called before a file that a Compose file refers to is opened; an error refuses the file
 	Check func(path string) error
+
+	readsBothKinds bool // see [image.bothKinds]
 }
 
 func (o Options) lookup() container.Lookup {

@@ -30,18 +30,20 @@ type Service struct {
 	Name      string
 	Image     Variable
 	Partial   bool                // it has neither an image nor a build, so another file has the rest of it
+	Built     bool                // it has a build, so Image is only the name of the result
 	Command   string              // its entrypoint and command
 	Variables map[string]Variable // of env_file and environment
 	Mounts    Mounts
 	Supplied  []string // the container's paths of named volumes, configs and secrets, whose content is not read
 	Err       error    // why the environment is incomplete; it matters only if the service is used
 
-	Args         []string            // what it runs: its entrypoint and command as words, with variables replaced
-	Written      Variable            // the text of Args before it is split into words, and where a script in it begins
-	Sources      map[string][]string // the variables that Compose replaces in each entry of environment
-	Interpolated []string            // the variables that Compose replaces in Args
-	EnvFiles     []string            // the sources of its variables, as they are written
-	Optional     bool                // it starts only on request: it has a profile or no replicas, or is suspended
+	Args          []string            // what it runs: its entrypoint and command as words, with variables replaced
+	Written       Variable            // the text of Args before it is split into words, and where a script in it begins
+	Sources       map[string][]string // the variables that Compose replaces in each entry of environment
+	Interpolated  []string            // the variables that Compose replaces in Args
+	EnvFiles      []string            // the sources of its variables, as they are written
+	AbsentEnvFile string              // one of EnvFiles that is not required and does not exist
+	Optional      bool                // it starts only on request: it has a profile or no replicas, or is suspended
 
 	// The limits of a Compose service, as they are written. Descriptors is the hard limit, to which a JVM raises its own.
 	Memory, Descriptors Variable
@@ -147,7 +149,8 @@ func (p *project) service(s *Service, fields any) (problems error) {
 		return fmt.Errorf("%s: service %s: %w", p.name, s.Name, errWrongType)
 	}
 	s.Image = p.expand(p.place(s.Name, "image", spec.Image), spec.Image, template.Substitute)
-	s.Partial = spec.Image == "" && spec.Build == nil
+	s.Built = spec.Build != nil
+	s.Partial = spec.Image == "" && !s.Built
 	s.Command = strings.Trim(fmt.Sprint(cmp.Or(spec.Entrypoint, ""), " ", cmp.Or(spec.Command, "")), " []")
 	replicas := p.text(fmt.Sprint(cmp.Or(spec.Scale, spec.Deploy.Replicas)))
 	s.Optional = spec.Profiles != nil || replicas == "0" || replicas == Placeholder
@@ -181,10 +184,13 @@ func (p *project) service(s *Service, fields any) (problems error) {
 	for _, file := range spec.EnvFile {
 		s.EnvFiles = append(s.EnvFiles, fmt.Sprint(file.Path))
 		err := p.envFile(inFiles, s.Variables, p.text(fmt.Sprint(file.Path)), file.Format == "raw")
-		if errors.Is(err, fs.ErrNotExist) && fmt.Sprint(file.Required) != "false" {
-			problems = p.problem(s.Name, "env_file", fmt.Errorf("%w; copy it here too, or use the output of docker compose config", err))
-		} else if !errors.Is(err, fs.ErrNotExist) {
+		switch {
+		case !errors.Is(err, fs.ErrNotExist):
 			problems = cmp.Or(problems, err)
+		case fmt.Sprint(file.Required) == "false":
+			s.AbsentEnvFile = fmt.Sprint(file.Path)
+		default:
+			problems = p.problem(s.Name, "env_file", fmt.Errorf("%w; copy it here too, or use the output of docker compose config", err))
 		}
 	}
 	maps.Copy(s.Variables, environment)
