@@ -110,7 +110,7 @@ func (s *strimziReader) checkOtherKind(n *yaml.Node, kind string, fields mapping
 			s.warn(found.Line, "superUsers are not ACLs and are not read: set super.users in the broker properties")
 		}
 	case !knownGroup && s.firstTime("kind "+kind):
-		s.warn(n.Line, "resources of kind %q (%q) are left out: only KafkaUser resources are read",
+		s.warn(n.Line, "resources of kind %q (%q) are left out: ACLs are read only from KafkaUser resources",
 			shorten(kind), shorten(apiGroup))
 	}
 }

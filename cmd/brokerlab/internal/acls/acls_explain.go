@@ -105,11 +105,7 @@ func (o *explainOptions) run(ctx context.Context, env cli.Env) error {
 	if o.logs != nil {
 		return o.explainLog(ctx, env, setup, nil)
 	}
-	explainer, err := aclexplain.ForCluster(setup)
-	if err != nil {
-		return err
-	}
-	answers, err := o.decideRequests(explainer)
+	answers, err := o.decideRequests(setup)
 	if len(answers) > 0 {
 		return cmp.Or(o.print(env, setup, answers), err, failureOf(answers))
 	}
@@ -154,17 +150,13 @@ func failureOf(answers []aclexplain.Answer) error {
 
 // decideRequests returns the decision for each request in the file of --batch, and an error for the rows that have none.
 // Without --batch, it returns the explained decision for the single request that the flags describe.
-func (o *explainOptions) decideRequests(explainer *aclexplain.Explainer) ([]aclexplain.Answer, error) {
+func (o *explainOptions) decideRequests(setup *aclsource.Setup) ([]aclexplain.Answer, error) {
+	explainer, err := aclexplain.ForCluster(setup)
+	if err != nil {
+		return nil, err
+	}
 	if o.batch == "" {
-		request, err := o.request()
-		if err != nil {
-			return nil, err
-		}
-		query, err := explainer.Parse(request)
-		if err != nil {
-			return nil, err
-		}
-		return []aclexplain.Answer{explainer.Explain(query)}, nil
+		return o.explainRequest(explainer)
 	}
 	file, err := os.Open(o.batch)
 	if err != nil {
@@ -177,6 +169,19 @@ func (o *explainOptions) decideRequests(explainer *aclexplain.Explainer) ([]acle
 		answers[i] = explainer.Decide(query)
 	}
 	return answers, err
+}
+
+// explainRequest explains the request of the flags.
+func (o *explainOptions) explainRequest(explainer *aclexplain.Explainer) ([]aclexplain.Answer, error) {
+	request, err := o.request()
+	if err != nil {
+		return nil, err
+	}
+	query, err := explainer.Parse(request)
+	if err != nil {
+		return nil, err
+	}
+	return []aclexplain.Answer{explainer.Explain(query)}, nil
 }
 
 // request is the request of the flags.

@@ -16,6 +16,8 @@ func TestOnlyTheClustersWholeSettingsShowThatItHasNoAuthorizer(t *testing.T) {
 		reads = " --principal User:shop --operation Read --topic orders --format json"
 	)
 	sasl := strings.Replace(local, "PLAINTEXT", "SASL_PLAINTEXT", 1)
+	variable := sasl + "      KAFKA_AUTHORIZER_CLASS_NAME: ${AUTH:-}\n"
+	optional := image + "\n    env_file: [{path: kafka.env, required: false}]"
 	service := func(fields string) []string {
 		return []string{"compose.yaml", strings.Replace(sasl, image, fields, 1), "grant.sh", grant}
 	}
@@ -28,6 +30,11 @@ func TestOnlyTheClustersWholeSettingsShowThatItHasNoAuthorizer(t *testing.T) {
 		"a grant for another broker": {[]string{"compose.yaml", local, "grant.sh", grant}, 2},
 		"a patch":                    {[]string{"kafka.yaml", open, "shop.yaml", ownUser, "kustomization.yaml", list + patch}, 2},
 		"a built image":              {service("build: ."), 2},
+		"a build with a known name":  {service(image + "\n    build: ../image"), 2},
+		"an assumed value":           {[]string{"compose.yaml", variable}, 2},
+		"a value from .env":          {[]string{"compose.yaml", variable, ".env", "AUTH=\n"}, 0},
+		"a missing env_file":         {service(optional), 2},
+		"a present env_file":         {append(service(optional), "kafka.env", "KAFKA_NUM_PARTITIONS=3\n"), 0},
 		"no image":                   {service("hostname: kafka"), 2},
 		"a command":                  {service(image + "\n    command: /start"), 2},
 		"an authorizer elsewhere":    {append(service(image), "Dockerfile", "FROM apache/kafka\nENV KAFKA_AUTHORIZER_CLASS_NAME=a.B\n"), 2},
@@ -38,7 +45,7 @@ func TestOnlyTheClustersWholeSettingsShowThatItHasNoAuthorizer(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := directoryWith(t, c.files...)
-			want := map[int]string{0: `"rule": "NoAuthorizer"`, 2: "--properties"}[c.status]
+			want := map[int]string{0: `"rule": "NoAuthorizer"`, 2: "--set authorizer.class.name="}[c.status]
 			expectACLs(t, "explain "+dir+reads, c.status, want)
 			expectACLs(t, "matrix "+dir, c.status)
 			expectACLs(t, "explain "+dir+reads+" --set authorizer.class.name=", 0, `"rule": "NoAuthorizer"`)
@@ -47,5 +54,13 @@ func TestOnlyTheClustersWholeSettingsShowThatItHasNoAuthorizer(t *testing.T) {
 	mixed := "explain " + directoryWith(t, "compose.yaml", local, "grant.sh", grant) + reads
 	expectACLs(t, mixed+" --exclude compose.yaml", 1)
 	expectACLs(t, mixed+" --properties compose.yaml", 0)
-	expectACLs(t, "explain "+directoryWith(t, service("build: .")...)+reads+" --properties compose.yaml", 2)
+	expectACLs(t, "explain "+directoryWith(t, service("build: .")...)+reads+" --properties compose.yaml", 2, "build:", "--properties")
+	patched := directoryWith(t, "kafka.yaml", open, "shop.yaml", ownUser, "kustomization.yaml", list+patch)
+	expectACLs(t, "explain "+patched+reads, 2, "Render", "!--properties")
+
+	batch := "explain " + directoryWith(t, "compose.yaml", local, "grant.sh", grant) + " --batch "
+	expectACLs(t, batch+fileOfLines(t, "a.log", "[2026-01-01 10:00:00,000] INFO Principal = User:shop is Denied operation = READ "+
+		"from host = 10.0.0.1 on resource = Topic:LITERAL:orders for request = Fetch with resourceRefCount = 1 (kafka.authorizer.logger)"), 1)
+	expectACLs(t, batch+fileOfLines(t, "a.csv", "principal,host,operation,resourceType,resourceName", "User:shop,::1,Read,Topic,orders"),
+		2, "--properties")
 }

@@ -156,7 +156,7 @@ func TestAllowedNamesItsListenersUnlessItHoldsOnAll(t *testing.T) {
 	t.Parallel()
 	two := ownCluster(t, "    listeners:\n", "    listeners:\n      - {name: outside, port: 9094, type: nodeport, tls: true}\n")
 	ask := "explain --format json" + shopWrites + " "
-	expectACLs(t, ask+two, 0, "only on TLS-9093:", "OUTSIDE-9094", "!REPLICATION")
+	expectACLs(t, ask+two, 0, "only on tls:", "on outside ", "!replication")
 	expectACLs(t, ask+two+" --listener tls", 0, `!"notes"`)
 	expectACLs(t, ask+two+" --super-users User:ANONYMOUS", 0, `!"notes"`)
 	expectACLs(t, ask+ownCluster(t), 0, `!"notes"`)
@@ -168,4 +168,21 @@ func TestADenialWarnsIfTheFilesHaveSettingsButNoACLs(t *testing.T) {
 	expectACLs(t, ask+directoryWith(t, "kafka.yaml", ownKafka, "README.md", ownUser), 1, `has no ACLs"`)
 	expectACLs(t, ask+directoryWith(t, "kafka.yaml", ownKafka, "shop.yaml", ""), 1, `has no ACLs"`)
 	expectACLs(t, ask+ownCluster(t), 0, `!"warnings"`)
+}
+
+func TestOnlyACustomClassGivesAPrincipalOfAnotherType(t *testing.T) {
+	t.Parallel()
+	ask := "explain " + writeReadACLs(t, "ALLOW Group:x t *") + " --principal Group:x --operation Read --topic t"
+	expectACLs(t, ask, 0)
+	ask += " --set listeners=SASL_SSL://:9093"
+	expectACLs(t, ask, 2, "type User")
+	expectACLs(t, ask+" --set principal.builder.class=a.B", 0)
+	expectACLs(t, ask+" --set authorizer.class.name=a.B", 0)
+}
+
+func TestAnUnknownResourceIsNamedAndTheKafkaResourceIsStillRead(t *testing.T) {
+	t.Parallel()
+	const certificate = "apiVersion: cert-manager.io/v1\nkind: Certificate\nmetadata: {name: x}"
+	all := fileOfLines(t, "all.yaml", ownKafka, "---", ownUser, "---", certificate)
+	expectACLs(t, "explain "+all+shopWrites+" --listener tls --format json", 0, "Certificate", "!only KafkaUser")
 }

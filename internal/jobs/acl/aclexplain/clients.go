@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
@@ -12,6 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
+
+const onlyUsers = "Kafka's principals have the type User"
 
 // NoSuchClient says why the cluster has no client with a principal, or returns "". isNode says that the client may be a
 // broker or an administrator, who also use the controller listeners. Without listeners in the settings, any principal
@@ -21,6 +24,7 @@ func NoSuchClient(s *aclsource.Setup, who string, isNode bool) string {
 	admitsAnonymous := slices.ContainsFunc(c.Listeners, serverconfig.Listener.AdmitsAnonymous)
 	mayUseController := isNode && c.Properties["controller.listener.names"] != ""
 	mayBeAnonymous := admitsAnonymous || mayUseController || c.HasCustomBuilder()
+	hasOnlyUsers := !c.HasCustomBuilder() && !aclsource.CustomAuthorizer(c)
 	switch {
 	case s.IgnoresACLs() && admitsAnonymous: // whoever the client is, it can connect and do everything
 		return ""
@@ -28,6 +32,8 @@ func NoSuchClient(s *aclsource.Setup, who string, isNode bool) string {
 		return s.WhyIgnored(who)
 	case !c.ListenersSet:
 		return ""
+	case hasOnlyUsers && !strings.HasPrefix(who, "User:"):
+		return onlyUsers
 	case who == principal.Anonymous && !mayBeAnonymous:
 		return "every client listener requires authentication (" + describeListeners(c.Listeners) + ")"
 	}

@@ -17,7 +17,7 @@ func (id *Identity) splitListeners(c *serverconfig.Config) {
 	c = c.ForClient(id.Principal)
 	for _, l := range c.Listeners {
 		if _, err := identifyName(c, id.Principal, []serverconfig.Listener{l}); err == nil {
-			id.giving = append(id.giving, l.Name)
+			id.giving = append(id.giving, serverconfig.WrittenName(c, l))
 		} else {
 			id.others = append(id.others, l)
 		}
@@ -29,13 +29,14 @@ func (e *Explainer) onlyOnListeners(q Query) []string {
 	holding := slices.Clone(q.Identity.giving)
 	var others []string
 	for _, l := range q.Identity.others {
+		name := serverconfig.WrittenName(e.setup.Config, l)
 		switch {
 		case l.SASL(), l.UsesCertificate():
-			others = append(others, "on "+l.Name+" no client has this principal")
+			others = append(others, "on "+name+" no client has this principal")
 		case e.allowsAnonymous(q):
-			holding = append(holding, l.Name)
+			holding = append(holding, name)
 		default:
-			others = append(others, "on "+l.Name+" every client is "+principal.Anonymous)
+			others = append(others, "on "+name+" every client is "+principal.Anonymous)
 		}
 	}
 	if len(holding) == 0 || len(others) == 0 {

@@ -74,7 +74,7 @@ func identifyName(c *serverconfig.Config, who string, chosen []serverconfig.List
 			why = err.Error()
 		}
 	case kind != "User":
-		why = "Kafka's principals have the type User"
+		why = onlyUsers
 	case l.SASL():
 		alone := *c
 		alone.Listeners = chosen

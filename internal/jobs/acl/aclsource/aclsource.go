@@ -92,6 +92,7 @@ type Setup struct {
 	settingsDir string // the absolute directory of SettingsFrom
 	// for a cluster that seems to have no authorizer: why it may have one, and the ACLs that nothing ties to its settings
 	authorizerDoubt string
+	needsRendering  bool // a Kustomization may change the settings
 	untied          []Entry
 }
 
@@ -196,7 +197,8 @@ func CustomAuthorizer(c *serverconfig.Config) bool {
 }
 
 // NoAuthorizer is the warning for a broker without an authorizer.
-const NoAuthorizer = "the properties set listeners but no authorizer.class.name: such a broker ignores ACLs and allows every request"
+const NoAuthorizer = "the properties set listeners but no authorizer.class.name: " +
+	"if nothing else sets it, the broker ignores ACLs and allows every request"
 
 // AuthorizerWarnings warns if a broker with this configuration may not enforce ACLs as package acl does.
 func AuthorizerWarnings(c *serverconfig.Config) []string {

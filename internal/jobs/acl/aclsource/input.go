@@ -41,7 +41,7 @@ type input struct {
 	bears    bool            // see [reader.findBearing]
 	opaque   bool            // it has a gap, or is one passage, so what it does with its variables is not known
 	words    map[string]bool // see [input.mentions]
-	computes bool            // see [input.addOrigins]
+	computes bool            // see [input.addAllCommands]
 	uses     []string        // the real paths of the files that a named file has made a reader look for
 	// targets has, for each ACL that the file's commands add, the bootstrap servers and containers of those commands.
 	targets map[acl.Binding][]target

@@ -23,6 +23,7 @@ func (r *reader) judgeMissingAuthorizer() {
 		return
 	}
 	r.authorizerDoubt = r.doubtFromOtherFiles()
+	r.needsRendering = slices.ContainsFunc(r.inputs, func(in *input) bool { return in.kind == filekind.Overlay && in.mayUseAnyFile() })
 	isTied := map[string]bool{r.SettingsFrom: true}
 	for _, user := range r.kubernetes.users { // checkKafkaUsers has compared their labels with the Kafka resource
 		isTied[user.file.path] = true
@@ -62,7 +63,10 @@ func (s *Setup) checkMissingAuthorizer(canConnect func(acl.Binding) bool) error 
 	if why == "" || !s.IgnoresACLs() {
 		return nil
 	}
-	return fmt.Errorf("%s sets no authorizer, but the cluster may have one: %s\n"+
-		"Give the cluster's whole configuration with --properties, or leave other files out with --exclude.\n"+
-		"If it has no authorizer, add --set %s=", textfmt.Printable(s.SettingsFrom), textfmt.Printable(why), authorizerKey)
+	advice := "Give the cluster's whole configuration with --properties, or leave other files out with --exclude."
+	if s.needsRendering {
+		advice = "Render the files, as with kustomize build, and give the output instead of the directory."
+	}
+	return fmt.Errorf("%s sets no authorizer, but the cluster may have one: %s\n%s\nIf the cluster has no authorizer, add --set %s=",
+		textfmt.Printable(s.SettingsFrom), textfmt.Printable(why), advice, authorizerKey)
 }

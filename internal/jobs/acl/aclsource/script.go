@@ -231,7 +231,14 @@ func (in *input) addOrigins(text string) {
 	if !strings.Contains(script, "$(") && !strings.Contains(script, "`") {
 		text = strings.ReplaceAll(text, "$(", "")
 	}
-	if in.computes || !pathrefs.IsComputed(text, script) {
+	if pathrefs.IsComputed(text, script) {
+		in.addAllCommands()
+	}
+}
+
+// addAllCommands makes one passage of a script without its comments, because any command may change a value.
+func (in *input) addAllCommands() {
+	if in.computes {
 		return
 	}
 	in.computes = true

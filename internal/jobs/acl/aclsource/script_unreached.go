@@ -2,6 +2,7 @@ package aclsource
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
 )
@@ -21,6 +22,9 @@ func (r *reader) judgeUncalled(in *input, run scriptRun) {
 		}
 		in.bears = true
 		in.addPassage(function.Line, weight, "a function that another script may call", function.Text)
+		if strings.ContainsAny(function.Text, "$`") {
+			in.addAllCommands()
+		}
 	}
 }
 

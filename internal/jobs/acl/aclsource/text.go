@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
 )
 
 // Text is an ACL on one line, as every command prints it. Control characters are escaped.
@@ -58,7 +59,11 @@ func (r *reader) listFiles() {
 			in.skipped = notUnderstood
 		}
 		if len(in.roles) == 0 {
-			r.Skipped = append(r.Skipped, File{in.path, cmp.Or(in.skipped, noBearing)})
+			why := noBearing
+			if in.kind == filekind.Script && len(in.passages) > 0 {
+				why = notEvaluated
+			}
+			r.Skipped = append(r.Skipped, File{in.path, cmp.Or(in.skipped, why)})
 		}
 		for _, role := range in.roles {
 			if in.skipped == "" {

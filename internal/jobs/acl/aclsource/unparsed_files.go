@@ -17,6 +17,7 @@ import (
 // Why a file is skipped.
 const (
 	noBearing     = "no ACLs or broker settings"
+	notEvaluated  = "not evaluated, but may affect access"
 	notUnderstood = "not understood"
 )
 
