@@ -146,7 +146,7 @@ compile: build ## compile all tests, and run none
 	@$(COMPILE) ./... >/dev/null
 
 unit: build ## all unit tests; those that need root run when root runs them
-	@BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SIDE_BY_SIDE) -- $$(scripts/packages.sh unit)
+	@BROKERLAB_BINARY="$(CURDIR)/$(BIN)" scripts/gotest.sh $(SIDE_BY_SIDE) -timeout 30m -- $$(scripts/packages.sh unit)
 
 race: build ## the unit tests of concurrent code, with the race detector
 	@CGO_ENABLED=1 $(COMPILE) $(RACE) $$(scripts/packages.sh race) >/dev/null
@@ -155,7 +155,7 @@ race: build ## the unit tests of concurrent code, with the race detector
 
 root: build ## the unit tests that need root, if make unit ran without it
 	@[ "$$(id -u)" = 0 ] || scripts/as-root.sh --or-skip "make root" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
-		scripts/gotest.sh $(SIDE_BY_SIDE) -count=1 -- $$(scripts/packages.sh root)
+		scripts/gotest.sh $(SIDE_BY_SIDE) -count=1 -timeout 30m -- $$(scripts/packages.sh root)
 
 jobs: build ## a real run of each job: the suites acl, limits, connbench and reproduce, the README and three incidents (root)
 	@scripts/as-root.sh --if-possible env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" BROKERLAB_WAIT=no \

@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // ruleHelpers are the shell functions with which a case writes its repository.
@@ -43,6 +45,7 @@ END
 // changedRepository commits what one script writes, runs another, and returns the root of the work tree.
 func changedRepository(t *testing.T, base, change string) string {
 	t.Helper()
+	testenv.NeedPrograms(t, "git")
 	root := filepath.Join(t.TempDir(), "repo")
 	script := ruleHelpers + "git init -q repo; cd repo\n" + base +
 		"\ngit add -A; git -c user.name=a -c user.email=a@example.com commit -qm base\n" + change
