@@ -41,3 +41,11 @@ func TestWithoutGotestsumAFailedTestIsShownAndRecorded(t *testing.T) {
 		t.Errorf("files of events = %v, want one with the failure", events)
 	}
 }
+
+func TestALongListOfFailuresIsCutWithoutAnError(t *testing.T) {
+	t.Parallel()
+	log := harness.WriteFile(t, t.TempDir(), "unit.log", strings.Repeat("--- FAIL: TestA (0.00s)\n", 100_000))
+	if got := harness.Run(t, "", "../scripts/failures.sh", log); got.Code != 0 || strings.Count(got.Stdout, "\n") != 150 {
+		t.Errorf("failures.sh = %+v, want exit 0 and 150 lines", got)
+	}
+}

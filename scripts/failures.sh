@@ -25,7 +25,7 @@ inside && /^ +[^ ]+\.go:[0-9]+: .* said:$/ { left = 0; next }                   
 inside && /^ +[^ ]+\.go:[0-9]+: / { left = 0; if (told++ < 8) { show($0); follow(25) } next }
 /^ *time=[0-9-]+T/ { next }
 left > 0 { if ($0 ~ /[^ ]/) show($0); left--; next }
-' | head -n 150)
+' | sed -n 1,150p) # head would close the pipe, and so fail this script
 if [ -n "$found" ]; then
 	printf '%s\n' "$found"
 else
