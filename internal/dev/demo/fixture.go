@@ -36,7 +36,7 @@ func newFixture(ctx context.Context, overrides []string) (*fixture, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg, err := broker.LoadConfig("", append([]string{
+	cfg, err := broker.LoadConfig("", append([]string{ //nolint:contextcheck // there is no host name to look up
 		"listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
 		"ssl.keystore.type=PEM",
 		"ssl.keystore.certificate.chain=" + testenv.CertificatePEM(certificate.Leaf),

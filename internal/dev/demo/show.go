@@ -135,7 +135,7 @@ func (f *fixture) checkACL(ctx context.Context) (string, error) {
 		Principal: "User:*", Host: cidr, Operation: acl.Write, Permission: acl.Allow,
 	})
 	if err = errors.Join(append(refused, err)...); err != nil {
-		return "", err
+		return "", fmt.Errorf("create the ACL: %w", err)
 	}
 	lines := []string{fmt.Sprintf("ALLOW WRITE on topic %s from %s", topic, cidr)}
 	const written = "record written"

@@ -76,7 +76,8 @@ func featureTable() []featureInfo {
 		{Listing, "listing connections with their bytes and round-trip times", getPrivileges, probeListing, bpf},
 		{
 			Namespaces, "labs, on Linux 5.14 or later",
-			"run as root (CAP_SYS_ADMIN), on a kernel with CONFIG_NET_NS", probeNamespaces, []capability{capSysAdmin},
+			"run as root (CAP_SYS_ADMIN), on a kernel with CONFIG_NET_NS", probeNamespaces,
+			[]capability{capSysAdmin},
 		},
 		{Repair, "clients that disappear without FIN or RST", "run as root (CAP_NET_ADMIN)", probeRepair, []capability{capNetAdmin}},
 		{
