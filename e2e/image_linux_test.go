@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,11 +20,8 @@ func buildImage(t *testing.T, name string) image {
 	t.Helper()
 	kit.Long(t, "it needs a container runtime")
 	harness.NeedRoot(t)
-	for _, program := range []string{"podman", "runc"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("%s is not installed", program)
-		}
-	}
+	harness.NeedProgram(t, "podman")
+	harness.NeedProgram(t, "runc")
 	tag := fmt.Sprintf("localhost/brokerlab-test:%s-%d", name, os.Getpid())
 	harness.MustRun(t, "", "../scripts/image.sh", harness.BinaryPath(t), tag)
 	t.Cleanup(func() { harness.MustRun(t, "", "podman", "rmi", tag) })

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"encoding/json"
 	"os"
 	"os/exec"
 	"strings"
@@ -45,16 +46,30 @@ func NeedKafka(t *testing.T, version string) {
 	}
 }
 
-// NeedEveryFeature skips t if brokerlab doctor reports a missing feature.
+// NeedEveryFeature skips t if brokerlab doctor reports a missing feature. That is a missing dependency, except for
+// seeding, which needs a newer kernel than many CI runners have.
 func NeedEveryFeature(t *testing.T) {
 	t.Helper()
-	switch r := Brokerlab(t, "doctor"); r.Code {
-	case 0:
-	case 3: // a feature is missing
-		t.Skip(r.Stdout)
-	default:
+	const featureMissing = 3
+	r := Brokerlab(t, "doctor", "--format", "json")
+	if r.Code == 0 {
+		return
+	}
+	var report struct {
+		Features []struct {
+			Feature string `json:"feature"`
+			Works   bool   `json:"works"`
+		} `json:"features"`
+	}
+	if err := json.Unmarshal([]byte(r.Stdout), &report); err != nil || r.Code != featureMissing {
 		t.Fatalf("doctor: exit %d\n%s%s", r.Code, r.Stdout, r.Stderr)
 	}
+	for _, f := range report.Features {
+		if !f.Works && f.Feature != "seeding" {
+			t.Skipf("missing dependency: the feature %s: brokerlab doctor says why", f.Feature)
+		}
+	}
+	t.Skip("needs Linux 6.12 or later, for the feature seeding")
 }
 
 // NeedInstalledPython skips t unless the Python with confluent-kafka is installed.
