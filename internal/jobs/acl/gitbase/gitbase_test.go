@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // inRepository changes to a new repository, and runs a script after its first commit. The script may use the parent directory.
@@ -41,6 +43,7 @@ put kafka/acls old; put other/acls other; commit
 
 func shell(t *testing.T, script string) {
 	t.Helper()
+	testenv.NeedPrograms(t, "git")
 	if out, err := exec.Command("bash", "-ec", script).CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", script, err, out)
 	}
