@@ -59,11 +59,7 @@ func (r *reader) listFiles() {
 			in.skipped = notUnderstood
 		}
 		if len(in.roles) == 0 {
-			why := noBearing
-			if in.kind == filekind.Script && len(in.passages) > 0 {
-				why = notEvaluated
-			}
-			r.Skipped = append(r.Skipped, File{in.path, cmp.Or(in.skipped, why)})
+			r.Skipped = append(r.Skipped, File{in.path, in.whySkipped()})
 		}
 		for _, role := range in.roles {
 			if in.skipped == "" {
@@ -103,4 +99,12 @@ func (s *Setup) Summary() string {
 	}
 	list("skipped", s.Skipped)
 	return text.String()
+}
+
+// whySkipped says why a file gave neither ACLs nor settings.
+func (in *input) whySkipped() string {
+	if in.kind == filekind.Script && len(in.passages) > 0 {
+		return cmp.Or(in.skipped, notEvaluated)
+	}
+	return cmp.Or(in.skipped, noBearing)
 }

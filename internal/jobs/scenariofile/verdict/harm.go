@@ -40,6 +40,14 @@ func (k harmKind) expectedBy() []string {
 	}[k]
 }
 
+// expectedFor is like expectedBy, but leaves out the metrics that say nothing about this group's harm.
+func (k harmKind) expectedFor(c *topology.Clients) []string {
+	if k == failures && failsOnlyByRefusal(c) {
+		return denials.expectedBy()
+	}
+	return k.expectedBy()
+}
+
 // boundedBy returns the metrics that count the harm.
 func (k harmKind) boundedBy() []string {
 	return [harmKinds][]string{denials: {"denied", "errors"}, failures: {"errors"}, backlogs: {"throttled"}}[k]
@@ -182,11 +190,7 @@ func (l *Ledger) judgeHarms(passed []topology.Check, results []CheckResult) {
 		log := l.harmOf(g.Spec.Name)
 		for kind := range harmKinds {
 			s := &log.current[kind]
-			metrics := kind.expectedBy()
-			if kind == failures && failsOnlyByRefusal(g.Spec) {
-				metrics = denials.expectedBy()
-			}
-			s.expected = s.expected || all.anyExpects(passed, metrics, g)
+			s.expected = s.expected || all.anyExpects(passed, kind.expectedFor(g.Spec), g)
 			tolerated := 0
 			for i := range passed {
 				c := &passed[i]
