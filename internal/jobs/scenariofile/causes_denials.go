@@ -96,7 +96,11 @@ func (r *run) allowFindings() []verdict.Finding {
 	groups := r.groups().Where(func(g *verdict.Group) bool {
 		wasAllowed := g.Counts[fleet.CountResponses] > g.Counts[fleet.CountErrors]
 		return wasAllowed && slices.ContainsFunc(checks, func(u verdict.Unmet) bool {
-			return u.ExpectsDenials() && plan.Covers(u.Condition, g.Spec.Name) && (hasRevoked || u.Condition.Metric.Name == "denied")
+			if !u.ExpectsDenials() {
+				return false
+			}
+			isAboutACLs := hasRevoked || u.Condition.Metric.Name == "denied"
+			return isAboutACLs && plan.Covers(u.Condition, g.Spec.Name)
 		})
 	})
 	var requests []denial.Request
