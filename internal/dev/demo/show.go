@@ -18,6 +18,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/wait"
 )
 
 const (
@@ -102,7 +103,12 @@ func (f *fixture) checkLimit(ctx context.Context) (string, error) {
 
 // checkListing compares the broker's list with the addresses and ports of the admitted clients.
 func (f *fixture) checkListing(ctx context.Context) (string, error) {
-	connections, err := admin.New(f.operator).ListClientConnections(ctx, admin.ListFilter{Listener: new("SSL")})
+	// The broker frees the slot of a closed connection just before it removes it from the list.
+	var connections []admin.ClientConnection
+	_, err := wait.Poll(ctx, 5*time.Second, func() (done bool, err error) {
+		connections, err = admin.New(f.operator).ListClientConnections(ctx, admin.ListFilter{Listener: new("SSL")})
+		return len(connections) == len(f.admitted), err
+	})
 	if err != nil {
 		return "", err
 	}
