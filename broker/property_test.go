@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -24,7 +26,7 @@ import (
 
 var (
 	propertySeed  = flag.Uint64("property.seed", 1, "the first seed of the tests of well-formed requests")
-	propertySeeds = flag.Uint64("property.seeds", 30, "how many seeds the long test of well-formed requests takes in each mode")
+	propertySeeds = flag.Uint64("property.seeds", 30, "seeds per mode in the long test of well-formed requests; a proxy gets at most 4 without BROKERLAB_SOAK=1")
 )
 
 // A seed fixes the choices, and each seed sends every advertised version of every API. Even seeds have an authorizer.
@@ -41,6 +43,10 @@ func TestNoWellFormedRequestPanics(t *testing.T) {
 func TestLongNoWellFormedRequestPanics(t *testing.T) {
 	testenv.Long(t, "sends the requests of many seeds in each mode")
 	t.Parallel()
+	first, err := strconv.ParseUint(cmp.Or(os.Getenv("BROKERLAB_SEED"), strconv.FormatUint(*propertySeed, 10)), 10, 63)
+	if err != nil {
+		t.Fatalf("BROKERLAB_SEED: %v", err)
+	}
 	for _, mode := range []string{"proxy", "standalone", "shared engine"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
@@ -52,7 +58,7 @@ func TestLongNoWellFormedRequestPanics(t *testing.T) {
 			if mode == "proxy" && os.Getenv("BROKERLAB_SOAK") != "1" {
 				seeds = min(seeds, 4) // in front of Kafka, one seed can take minutes
 			}
-			for seed := *propertySeed; seed < *propertySeed+seeds && !t.Failed(); seed++ {
+			for seed := first; seed < first+seeds && !t.Failed(); seed++ {
 				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 					if mode == "standalone" {
 						sendEveryVersion(t, seed, nil)
