@@ -27,7 +27,8 @@ func TestAStrictPassNeedsServedClientsThatHaveMetEachChange(t *testing.T) {
 	}{
 		"clients give up": {labWithConfig("connections.max.reauth.ms: 3000") +
 			"clients: {a: {count: 2, listener: SASL_SSL, user: bob, reauthenticate: false, " + producers + "}}\n" + connectsFirst +
-			"  - {until: {broker.connections: 0}, timeout: 2m, assert: {request.p95: '< 1m', errors: 0}}\n", 2},
+			"  - {until: {broker.connections: 0}, timeout: 2m, assert: {request.p95: '< 1m', errors: 0}}\n" +
+			"  - {for: 1s, assert: {broker.connections: 0}}\n", 2}, // the clients may learn of it after the broker
 		"clients wait for a slot": {labWithConfig("max.connections: 2") + "clients: {a: {count: 5, " + producers + "}}\n" +
 			"steps: [{connect: a, until: {records: '> 2'}, timeout: 2m, assert: {request.p99: '< 1m'}}]\n", 2},
 		"a condition expects that": {labWithConfig("max.connections: 2") + "clients: {a: {count: 5, " + producers + "}}\n" +
