@@ -28,6 +28,7 @@ func TestMissingToolsAreNamedAndStopOnlyCI(t *testing.T) {
 
 func TestWithoutGotestsumAFailedTestIsShownAndRecorded(t *testing.T) {
 	t.Parallel()
+	harness.NeedIdleMachine(t)
 	dir := t.TempDir()
 	harness.WriteFile(t, dir, "go.mod", "module sample\n")
 	harness.WriteFile(t, dir, "a_test.go", `package a; import "testing"; func TestA(t *testing.T) { t.Error("the cause") }`)
