@@ -103,7 +103,9 @@ func runDisruptions(t *testing.T, env *buildEnv, recorded, got *clientResult, co
 	began = time.Now()
 	b.stop(syscall.SIGKILL)
 	const refuseAll = "max.connections.per.ip=0"
-	if b.isKafka { // at startup, this limit would keep Kafka's broker from its own controller
+	if b.isKafka {
+		// At startup, this limit would keep Kafka's broker from its own controller. A client that reconnects before
+		// it is set is never refused.
 		b.start()
 		b.setConfigs(refuseAll)
 	} else {

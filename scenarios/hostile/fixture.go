@@ -59,7 +59,7 @@ type attack struct {
 	// skipOnKafka, if not empty, is the reason why the attack is not run against Apache Kafka.
 	skipOnKafka string
 	// extraGrowth is how many more bytes of memory this attack may cost than other attacks. It is set where small
-	// requests cause large responses, so that only the broker's own budgets bound the cost.
+	// requests cause large responses or decompress to much, so that only the broker's own budgets bound the cost.
 	extraGrowth int64
 }
 
