@@ -25,7 +25,7 @@ import (
 )
 
 var (
-	propertySeed  = flag.Uint64("property.seed", 1, "the first seed of the tests of well-formed requests")
+	propertySeed  = flag.Uint64("property.seed", 1, "the first seed of the tests of well-formed requests; BROKERLAB_SEED overrides it in the long one")
 	propertySeeds = flag.Uint64("property.seeds", 30, "seeds per mode in the long test of well-formed requests; a proxy gets at most 4 without BROKERLAB_SOAK=1")
 )
 
