@@ -14,7 +14,7 @@ import (
 
 // Each seed starts brokerlab for each client, and builds one lab.
 var clusterSeeds = harness.SeedPlan{
-	Variable: "BROKERLAB_CLUSTERS", Short: harness.SeedRange(1, 12), Long: 100, Full: 1000, FailedOnce: []uint64{29375},
+	Variable: "BROKERLAB_CLUSTERS", Short: harness.SeedRange(1, 12), Long: 100, Full: 1000, FailedOnce: []uint64{77, 29375},
 }
 
 // The kinds of listener. Clients have one of the first two.
@@ -83,6 +83,12 @@ func (c drawnCluster) hasListenerFor(client drawnClient) bool {
 // canLogIn reports whether a client is known to get its own principal.
 func (c drawnCluster) canLogIn(client drawnClient) bool {
 	return client.flaw == "" && c.hasListenerFor(client)
+}
+
+// mayBeAnotherCluster reports whether properties without an authorizer lie beside the ACL of a user who cannot log in.
+func (c drawnCluster) mayBeAnotherCluster() bool {
+	hasStranger := slices.ContainsFunc(c.clients, func(client drawnClient) bool { return !c.hasListenerFor(client) })
+	return !c.isStrimzi && !c.hasAuthorizer && hasStranger
 }
 
 // allows reports whether a client is known to be able to write to orders.
@@ -191,7 +197,12 @@ func TestExplainAndCheckAnswerAsTheGivenCluster(t *testing.T) {
 
 func (c drawnCluster) expectExplained(t *testing.T, dir string, client drawnClient) {
 	t.Helper()
-	got := harness.Brokerlab(t, "acls", "explain", dir, "--principal", client.principal(), "--operation", "Write", "--topic", "orders", "--format", "json")
+	args := []string{"acls", "explain", dir, "--principal", client.principal(), "--operation", "Write", "--topic", "orders", "--format", "json"}
+	if c.mayBeAnotherCluster() {
+		harness.Brokerlab(t, args...).Expect(t, 2, "acls.csv:", "--properties")
+		args = append(args, "--properties", filepath.Join(dir, "server.properties"))
+	}
+	got := harness.Brokerlab(t, args...)
 	want := 2
 	if c.allows(client) {
 		want = 0
