@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/harness"
@@ -58,19 +57,7 @@ func TestTheListOfKafkaAgreesWith3000ClientsAndTheKernel(t *testing.T) {
 //nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
 func TestTheListingSuiteRunsOnTheOldestKafka(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka for each spec")
-	harness.NeedRoot(t)
-	harness.NeedKafka(t, "3.7.2")
-	var passed atomic.Int64
-	t.Cleanup(func() {
-		if !t.Failed() && passed.Load() < 15 {
-			t.Errorf("%d specs passed in both shards together, want at least 15", passed.Load())
-		}
-	})
-	for _, shard := range []string{"1/2", "2/2"} {
-		t.Run("shard "+shard, func(t *testing.T) {
-			t.Parallel()
-			names := passesOnKafka(t, "3.7.2", "--label-filter", "!long", "--scale", "0.1", "--shard", shard, "--wait", "no")
-			passed.Add(int64(len(names)))
-		})
+	if passed := passesOnKafka(t, "3.7.2", "--label-filter", "!long", "--scale", "0.1"); len(passed) < 15 {
+		t.Errorf("%d specs passed, want at least 15", len(passed))
 	}
 }
