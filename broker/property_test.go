@@ -1,7 +1,6 @@
 package broker_test
 
 import (
-	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"os"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -43,10 +41,7 @@ func TestNoWellFormedRequestPanics(t *testing.T) {
 func TestLongNoWellFormedRequestPanics(t *testing.T) {
 	testenv.Long(t, "sends the requests of many seeds in each mode")
 	t.Parallel()
-	first, err := strconv.ParseUint(cmp.Or(os.Getenv("BROKERLAB_SEED"), strconv.FormatUint(*propertySeed, 10)), 10, 63)
-	if err != nil {
-		t.Fatalf("BROKERLAB_SEED: %v", err)
-	}
+	first := testenv.PositiveFromEnv(t, "BROKERLAB_SEED", *propertySeed)
 	for _, mode := range []string{"proxy", "standalone", "shared engine"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()

@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -41,7 +40,7 @@ func TestExplainTheLabAndKafkaAgree(t *testing.T) {
 func TestLongExplainTheLabAndKafkaAgree(t *testing.T) {
 	testenv.Long(t, "starts Kafka 12 times, and 60 times in make soak")
 	t.Parallel()
-	first := must(strconv.ParseUint(cmp.Or(os.Getenv("BROKERLAB_SEED"), "1"), 10, 63))(t)
+	first := testenv.PositiveFromEnv(t, "BROKERLAB_SEED", 1)
 	count := uint64(6)
 	if os.Getenv("BROKERLAB_SOAK") == "1" {
 		count = 30

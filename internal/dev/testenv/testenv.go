@@ -5,6 +5,7 @@ package testenv
 import (
 	"os"
 	"os/exec"
+	"strconv"
 	"syscall"
 	"testing"
 )
@@ -25,6 +26,20 @@ func Long(tb testing.TB, reason string) {
 	if os.Getenv("BROKERLAB_LONG") != "1" {
 		tb.Skipf("long test (%s): run make test-long, or set BROKERLAB_LONG=1", reason)
 	}
+}
+
+// PositiveFromEnv returns the number in an environment variable, or the fallback if that is not set.
+func PositiveFromEnv(tb testing.TB, name string, fallback uint64) uint64 {
+	tb.Helper()
+	text := os.Getenv(name)
+	if text == "" {
+		return fallback
+	}
+	n, err := strconv.ParseUint(text, 10, 63)
+	if err != nil || n == 0 {
+		tb.Fatalf("%s = %q, want a positive number", name, text)
+	}
+	return n
 }
 
 // NeedDescriptors raises the soft descriptor limit to the hard limit. It skips tb if the hard limit is below n.

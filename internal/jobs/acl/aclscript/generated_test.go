@@ -1,12 +1,9 @@
 package aclscript_test
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -25,10 +22,7 @@ func TestGeneratedScriptsGiveTheACLsOfBashOrARefusal(t *testing.T) {
 
 func TestLongGeneratedScriptsGiveTheACLsOfBashOrARefusal(t *testing.T) {
 	testenv.Long(t, "it compares 2,000 scripts with bash, and make soak 10,000")
-	first, err := strconv.ParseUint(cmp.Or(os.Getenv("BROKERLAB_SEED"), strconv.FormatUint(*firstSeed, 10)), 10, 63)
-	if err != nil {
-		t.Fatalf("BROKERLAB_SEED: %v", err)
-	}
+	first := testenv.PositiveFromEnv(t, "BROKERLAB_SEED", *firstSeed)
 	compareGenerated(t, first, 2000)
 }
 
