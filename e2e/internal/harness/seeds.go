@@ -4,10 +4,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
-	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // A SeedPlan says which seeds a generated test takes in each tier.
@@ -27,7 +27,7 @@ func (p SeedPlan) Seeds(t *testing.T) (seeds []uint64, isSample bool) {
 	isChosen := hasCount || os.Getenv(p.Variable+"_SEED") != ""
 	first := uint64(1)
 	if !p.Fixed {
-		first = testenv.PositiveFromEnv(t, "BROKERLAB_SEED", first)
+		first = positiveFromEnv(t, "BROKERLAB_SEED", first)
 	}
 	count := p.Long
 	switch {
@@ -40,7 +40,7 @@ func (p SeedPlan) Seeds(t *testing.T) (seeds []uint64, isSample bool) {
 	default:
 		isSample = !hasCount && p.Long < p.Full
 	}
-	seeds = SeedRange(testenv.PositiveFromEnv(t, p.Variable+"_SEED", first), testenv.PositiveFromEnv(t, p.Variable, count))
+	seeds = SeedRange(positiveFromEnv(t, p.Variable+"_SEED", first), positiveFromEnv(t, p.Variable, count))
 	t.Logf("%d seeds from %d; to repeat one, set %s=1 and %[3]s_SEED", len(seeds), seeds[0], p.Variable)
 	for _, seed := range p.FailedOnce {
 		if !isChosen && !slices.Contains(seeds, seed) {
@@ -57,6 +57,20 @@ func SeedRange(first, count uint64) []uint64 {
 		seeds = append(seeds, first+i)
 	}
 	return seeds
+}
+
+// positiveFromEnv returns the number in an environment variable, or the fallback if that is not set.
+func positiveFromEnv(t *testing.T, name string, fallback uint64) uint64 {
+	t.Helper()
+	text := os.Getenv(name)
+	if text == "" {
+		return fallback
+	}
+	n, err := strconv.ParseUint(text, 10, 63)
+	if err != nil || n == 0 {
+		t.Fatalf("%s = %q, want a positive number", name, text)
+	}
+	return n
 }
 
 // Pick returns one of the values at random.
