@@ -20,6 +20,7 @@ const sensitiveName = `(?i:passw(or)?d|passphrase|secret|credential|token|licens
 var secretAssignment = regexp.MustCompile(strings.Join([]string{
 	sensitiveName + `\s*=`,
 	`\.\w*` + sensitiveName + `:\s+[^\s\d]`, // a host name has a number after its colon
+	`[,;]\s*[\w-]+\.[\w.-]*` + sensitiveName + `(\s+[^\s,;:]|\s*:\s*\d*[^\d\s,;/])`, // in a list, anything but a port
 	`((store|key)\.password|(client|encoder|old)\.secret|(secret|master|keystore)\.key)[:\s]`,
 	`(jaas\.config|security\.credentials|\.user\.info)[:\s]`,
 	`user_[\w.-]+\s*=\s*"`,               // a line of a login module

@@ -244,12 +244,9 @@ func TestNoSecretIsShownAfterAStrayBackslash(t *testing.T) {
 		"max.connections=100", "super.users=User:a", "controller.quorum.voters=1@k:9093", "early.start.listeners=CONTROLLER",
 		"advertised.listeners=INTERNAL://k:9092", "listeners=INTERNAL://:9092", "ssl.keystore.type=JKS", "compression.type=lz4",
 		"advertised.host.name=k", "cluster.id=abc", "metadata.version=4.3", "max.connections.per.ip.overrides=10.0.0.1:5,",
+		"max.connections.per.ip.overrides=10.0.0.1:5, ", "super.users=User:a;", "listeners=INTERNAL://:9092,",
 	} {
-		next := secrets
-		if !strings.HasSuffix(line, ",") { // there, these could be the next hosts of the list
-			next = append([]string{"example.password 1MARKER", "confluent.license:MARKER"}, secrets...)
-		}
-		for _, secret := range next {
+		for _, secret := range append([]string{"example.password 1MARKER", "confluent.license:MARKER", "db.secret : 1MARKER"}, secrets...) {
 			g.write("config", healthy+line+"\\\n"+secret)
 			p, err := g.tryPlan()
 			shown := fmt.Sprint(err)
