@@ -88,7 +88,7 @@ func (o Options) lookup() container.Lookup {
 
 var (
 	composeLine  = regexp.MustCompile(`(?m)^["']?services["']?:\s*(#.*)?$|^[ \t]+(environment|env_file):`)
-	otherYAML    = regexp.MustCompile("(?m)^\\s*(apiVersion:|```)")
+	otherYAML    = regexp.MustCompile(`(?m)^\s*apiVersion:|` + codeFence)
 	variableLine = regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+|declare -x )?KAFKA_[\w.-]+[ \t]*[=:]`)
 )
 
@@ -155,7 +155,7 @@ func isEnvironmentFile(text string, isProperty func(key string) bool) bool {
 		return false
 	}
 	s := newSample(file, []byte(text))
-	return !s.hasKey(isProperty) && !s.hasNestedEntries && !s.has("^\\s*```|^FROM\\s")
+	return !s.hasKey(isProperty) && !s.hasNestedEntries && !s.has(codeFence) && !s.has(dockerfileStart)
 }
 
 func fromProperties(file *javaprops.File) *File {

@@ -132,7 +132,10 @@ type kind struct {
 
 const useServerProperties = "use the broker's server.properties (key=value lines such as listeners=… and super.users=…)"
 
-const codeFence = "^\\s*```"
+const (
+	codeFence       = "^\\s*```"
+	dockerfileStart = `^FROM\s+\S`
+)
 
 func line(pattern string) func(*sample) bool { return func(s *sample) bool { return s.has(pattern) } }
 
@@ -150,7 +153,7 @@ func otherFormats(use string) []kind {
 			line(`^\s*(KafkaServer|KafkaClient|Client|Server|\w+\.KafkaServer)\s*(\{|$)`),
 		},
 		{"a shell script", use, func(s *sample) bool { return bytes.HasPrefix(s.content, []byte("#!/")) }},
-		{"a Dockerfile", use + " from inside the container", line(`^FROM\s+\S`)},
+		{"a Dockerfile", use + " from inside the container", line(dockerfileStart)},
 		{
 			"a template with directives or placeholders in place of keys", "render it first, or " + use,
 			line(`^\s*(\{\{|\{%|<%|%\{|\$\{)|^\s*listener\.name\.[\w.-]*(\{\{|<%|\$\{)`),

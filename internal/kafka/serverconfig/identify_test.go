@@ -33,6 +33,7 @@ func TestAFileOfAnotherKindIsNamed(t *testing.T) {
 		{"template", "{% if open %}\nallow.everyone.if.no.acl.found=true\n{% endif %}\n"},
 		{"template", "listener.name.{{ name }}.ssl.client.auth=required\n"},
 		{"Markdown", "Use:\n```\nsuper.users=User:a\n```\n"},
+		{"Markdown", "# Setup\n```yaml\n" + kafkaResource + "```\n"},
 		{"XML", "<?xml version=\"1.0\"?>\n<a/>"},
 		{"PEM", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"},
 		{"meta.properties", "version=1\nnode.id=1\ncluster.id=a\n"},
