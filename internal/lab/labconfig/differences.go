@@ -54,7 +54,7 @@ func (d Difference) String() string {
 
 // YAMLEntry returns an entry for a node's "accepted" or "config".
 func YAMLEntry(key, value string) string {
-	if !numberOrSwitch.MatchString(value) {
+	if !isNumberOrSwitch(value) {
 		value = textfmt.YAMLQuote(value)
 	}
 	return textfmt.YAMLQuote(key) + ": " + value

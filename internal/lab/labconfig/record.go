@@ -87,9 +87,9 @@ const (
 )
 
 var (
-	byValueKey       = regexp.MustCompile(`\Aauto\.create\.topics\.enable\z|connections\.max\.(idle|reauth)\.ms\z|ssl\.\w+store\.type\z`)
-	authorizationKey = regexp.MustCompile(`\A(ldap|opa|confluent\.metadata)\.|authoriz|\Alistener\.name\.[^.]+\.authentication\.`)
-	numberOrSwitch   = regexp.MustCompile(`(?i)\A(-?\d+(\.\d+)?|true|false)\z`)
+	byValueKey      = regexp.MustCompile(`\Aauto\.create\.topics\.enable\z|connections\.max\.(idle|reauth)\.ms\z|ssl\.\w+store\.type\z`)
+	vendorAccessKey = regexp.MustCompile(`\A(ldap|opa|confluent\.metadata)\.|authoriz|\Alistener\.name\.[^.]+\.authentication\.`)
+	number          = regexp.MustCompile(`\A-?\d+(\.\d+)?\z`)
 )
 
 func formOf(key string) form {
@@ -108,7 +108,7 @@ func formOf(key string) form {
 	case keyclass.OAuth, keyclass.Kerberos:
 		return textAsPresent
 	case keyclass.VendorSettings, keyclass.Unknown:
-		if authorizationKey.MatchString(key) || byValueKey.MatchString(key) {
+		if vendorAccessKey.MatchString(key) || byValueKey.MatchString(key) {
 			return textAsPresent
 		}
 	default:
@@ -123,7 +123,7 @@ func recordedValue(key, value string) string {
 	case value == "":
 		return ""
 	case form == textAsPresent && isSwitch(value): // whatever its name, as with accessTokenIsJwt
-	case form == asPresent, form == textAsPresent && !numberOrSwitch.MatchString(value), mayHoldSecret(key, value):
+	case form == asPresent, form == textAsPresent && !number.MatchString(value), mayHoldSecret(key, value):
 		return present
 	}
 	value = canonical(key, value)
@@ -135,6 +135,10 @@ func recordedValue(key, value string) string {
 
 func isSwitch(value string) bool {
 	return strings.EqualFold(value, "true") || strings.EqualFold(value, "false")
+}
+
+func isNumberOrSwitch(value string) bool {
+	return number.MatchString(value) || isSwitch(value)
 }
 
 // listenerEntry matches an entry of a list of listeners, or of their protocols.
@@ -163,7 +167,7 @@ func canonical(key, value string) string {
 		return ruleSeparator.ReplaceAllString(value, ",$1")
 	case key == "listener.security.protocol.map", key == "max.connections.per.ip.overrides":
 		return trimEntries(trimEntries(value, ","), ":")
-	case numberOrSwitch.MatchString(value):
+	case isNumberOrSwitch(value):
 		return strings.ToLower(value)
 	case known:
 		return config.Canonical(value)
