@@ -26,7 +26,7 @@ type identity struct {
 
 // identities returns the identity of each group.
 func (p *Plan) identities() []identity {
-	configs := slices.CompactFunc(p.brokerConfigs(), giveSamePrincipals)
+	configs := p.principalConfigs()
 	all := make([]identity, len(p.File.Scenario.Clients))
 	for i := range all {
 		id := &all[i]
@@ -39,16 +39,16 @@ func (p *Plan) identities() []identity {
 	return all
 }
 
-// giveSamePrincipals reports whether two configurations agree on the keys that [identity.authenticate] reads.
-func giveSamePrincipals(a, b map[string]string) bool {
-	principalKeys := func(config map[string]string) map[string]string {
-		kept := maps.Clone(config)
-		maps.DeleteFunc(kept, func(key, _ string) bool {
+// principalConfigs returns the settings that decide principals, once for each change of them.
+func (p *Plan) principalConfigs() []map[string]string {
+	configs := p.brokerConfigs()
+	for i, config := range configs {
+		configs[i] = maps.Clone(config)
+		maps.DeleteFunc(configs[i], func(key, _ string) bool {
 			return !strings.Contains(key, "principal.") && !strings.HasSuffix(key, "ssl.client.auth")
 		})
-		return kept
 	}
-	return maps.Equal(principalKeys(a), principalKeys(b))
+	return slices.CompactFunc(configs, maps.Equal)
 }
 
 // brokerConfigs returns every configuration that a broker has during the scenario. Both products get the same access settings.
