@@ -86,6 +86,22 @@ steps:
 	}
 }
 
+func TestAFailedSetupNamesABrokerAtItsDescriptorLimit(t *testing.T) {
+	t.Parallel()
+	kit.Long(t, "it waits for a request's timeout")
+	file := harness.WriteFile(t, t.TempDir(), "setup.yaml", `name: setup
+nodes: {broker1: {kind: broker, open-files: 64}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+topics: {orders: {}}
+clients: {a: {count: 1}}
+steps: [{connect: a, until: {connected: 1}}]
+`)
+	code, r := harness.RunScenarios(t, file)
+	if s := r.Scenarios[0]; code != 2 || !strings.Contains(s.Message, "open-files is 64") {
+		t.Errorf("run = exit %d, want 2 and the limit as the reason: %+v", code, s)
+	}
+}
+
 func TestValidateRefusesAScenarioOnlyIfNoTargetCouldRunIt(t *testing.T) {
 	t.Parallel()
 	const lab = "name: v\nsubnets: {dc: {cidr: 10.1.0.0/24}}\n"

@@ -51,6 +51,22 @@ func (r *run) noteEnd(name, logFile string) {
 	}
 }
 
+// descriptorsAtSetup names the brokers that are out of descriptors when the setup has failed.
+func (r *run) descriptorsAtSetup(ctx context.Context) []string {
+	if r.live == nil {
+		return nil
+	}
+	r.descriptors.exhausted = map[string]int{}
+	for name, pid := range r.brokerPIDs(ctx) {
+		r.countDescriptors(name, pid, false)
+	}
+	var notes []string
+	for _, name := range slices.Sorted(maps.Keys(r.descriptors.exhausted)) {
+		notes = append(notes, descriptorNote(r.lab.NodeNamed(name), r.descriptors.exhausted[name]))
+	}
+	return notes
+}
+
 // outOfDescriptors reports the brokers that were out of descriptors in this step, whether it has passed or not. If the limit is this
 // machine's and may be why the step did not pass, it returns a line for each and one with the remedy. A step that passed gets a note.
 func (r *run) outOfDescriptors(ctx context.Context, s *plan.Step) []string {

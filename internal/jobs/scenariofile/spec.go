@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -134,7 +135,7 @@ func (r *run) all(ctx context.Context) (verdict.Outcome, string) {
 	watch.Stop()
 	if err != nil {
 		message := fmt.Sprintf("%s: could not run: %v", r.Result.File, err)
-		message = strings.Join(append([]string{message}, labconfig.StoreNotes(r.lab)...), "\nnote: ")
+		message = strings.Join(slices.Concat([]string{message}, r.descriptorsAtSetup(ctx), labconfig.StoreNotes(r.lab)), "\nnote: ")
 		if load := watch.Before(time.Now()); load.Saturated() && time.Since(r.began) > settleTime {
 			message += fmt.Sprintf("\nmeanwhile, %v", load)
 		}
