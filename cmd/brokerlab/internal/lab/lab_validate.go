@@ -80,7 +80,10 @@ func labValidate(env cli.Env, paths, vars []string, f cli.Format) error {
 	if err != nil {
 		return err
 	}
+	progress := cli.NewProgress(env.Stderr)
+	progress.Set("reading " + textfmt.Plural(len(files), "file"))
 	variants, warnings, err := inputs.Read(files, vars)
+	progress.Stop()
 	if err != nil {
 		return err
 	}
@@ -113,8 +116,11 @@ func validate(env cli.Env, v *inputs.Variant) validatedFile {
 	file := validatedFile{File: v.File, Vars: v.Vars.Configs.Shown().Map(), title: v.Title()}
 	err := v.Err
 	if err == nil {
+		progress := cli.NewProgress(env.Stderr)
+		progress.Set("checking " + textfmt.Printable(file.title))
 		var warnings []string
 		warnings, err = checkFile(v.File, v.Lab)
+		progress.Stop()
 		printWarnings(env, slices.Concat(v.Lab.NameWarnings(), v.Lab.VarWarnings, warnings))
 	}
 	if err != nil {
