@@ -121,6 +121,9 @@ func (o *limitsSizeOptions) parseSizes() (err error) {
 		if o.memoryBytes, err = connbench.ParseSize(o.memory); err != nil {
 			return cli.Usage("--memory: " + err.Error())
 		}
+		if o.memoryBytes < 1<<20 {
+			return cli.Usage(fmt.Sprintf("--memory %q is less than 1MiB: give a size with its unit, such as 768MiB", o.memory))
+		}
 	}
 	if o.recordSize != "" {
 		o.recordBytes, err = connbench.ParseSize(o.recordSize)

@@ -44,6 +44,7 @@ func TestBenchExplainsAnInvalidCommandLine(t *testing.T) {
 		{append(slices.Clone(bench), "--target", "kafka:4.99.99"), 1, "kafka fetch 4.99.99"},
 		{append(slices.Clone(bench), "--compare", saved), 1, "its schema is"},
 		{[]string{"limits", "size", "--memory", "much"}, 2, `invalid size "much"`},
+		{[]string{"limits", "size", "--memory", "768"}, 2, `--memory "768"`},
 		{size, 2, "no target"},
 		{append(slices.Clone(size), "--target", "kafka", "--verify", "--record-size", "big"), 2, `--record-size "big"`},
 		{append(slices.Clone(size), "--target", "broker", "--verify", "--record-size", "1KiB"), 2, "needs --target kafka"},
