@@ -36,6 +36,8 @@ type Entry struct {
 	Line       int // where the entry begins, counted from 1
 	// Joined is the key of the first line that looks like another entry, but that a backslash has made a part of this one.
 	Joined string
+	// Continued has the continuation lines, each without its indentation and backslash, and with a line feed.
+	Continued string
 }
 
 // SyntaxError is content that Java refuses, or that is not ISO 8859-1 text.
@@ -104,7 +106,7 @@ func Parse(name string, content []byte) (*File, error) {
 			f.warn(line.number, label(key)+"given before at "+f.Where(key)+"; the last value is used")
 		}
 		f.lastIndex[key] = len(f.Entries)
-		f.Entries = append(f.Entries, Entry{Key: key, Value: value, Line: line.number, Joined: line.joined})
+		f.Entries = append(f.Entries, Entry{Key: key, Value: value, Line: line.number, Joined: line.joined, Continued: string(line.continued)})
 	}
 	return f, nil
 }

@@ -14,9 +14,10 @@ const blanks = " \t\f"
 
 // logicalLine is a line joined with its continuation lines.
 type logicalLine struct {
-	number int // the line number at which it starts, counted from 1
-	text   []byte
-	joined string // see [Entry.Joined]
+	number    int // the line number at which it starts, counted from 1
+	text      []byte
+	joined    string // see [Entry.Joined]
+	continued []byte // see [Entry.Continued]
 }
 
 // logicalLines splits content as Java's Properties.LineReader does, without comments and blank lines.
@@ -39,6 +40,9 @@ func logicalLines(content []byte) []logicalLine {
 		}
 		if current.joined == "" {
 			current.joined = joinedKey(current.text, text)
+		}
+		if len(current.text) > 0 {
+			current.continued = append(append(current.continued, text...), '\n')
 		}
 		current.text = append(current.text, text...)
 		if !continues || atEnd {

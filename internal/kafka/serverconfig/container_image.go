@@ -136,7 +136,10 @@ func (m *image) set(key string, v container.Variable) {
 	}
 	for _, e := range file.Entries {
 		if e.Key != "" {
-			m.Settings[e.Key] = Setting{Value: e.Value, Where: place(v), Line: v.Line, Unknown: v.Unknown, FromDotEnv: v.FromDotEnv, joined: e.Joined}
+			m.Settings[e.Key] = Setting{
+				Value: e.Value, Where: place(v), Line: v.Line, Unknown: v.Unknown, FromDotEnv: v.FromDotEnv,
+				joined: e.Joined, continued: e.Continued,
+			}
 		}
 	}
 	if len(file.Entries) > 1 {

@@ -20,7 +20,6 @@ const sensitiveName = `(?i:passw(or)?d|passphrase|secret|credential|token|licens
 var secretAssignment = regexp.MustCompile(strings.Join([]string{
 	sensitiveName + `\s*=`,
 	`\.\w*` + sensitiveName + `:\s+[^\s\d]`, // a host name has a number after its colon
-	`[,;]\s*[\w-]+\.[\w.-]*` + sensitiveName + `(\s+[^\s,;:]|\s*:\s*\d*[^\d\s,;/])`, // in a list, anything but a port
 	`((store|key)\.password|(client|encoder|old)\.secret|(secret|master|keystore)\.key)[:\s]`,
 	`(jaas\.config|security\.credentials|\.user\.info)[:\s]`,
 	`user_[\w.-]+\s*=\s*"`,               // a line of a login module
@@ -33,33 +32,73 @@ func HasJoinedSecret(value string) bool {
 	return hasWords && secretAssignment.MatchString(value)
 }
 
+var (
+	// continuedKey matches the start of a continuation line that may be a property.
+	continuedKey = regexp.MustCompile(`(?m)^[\w-]+\.[\w.-]+[=: \t]`)
+	// restOfListEntry matches what follows a name in a list: nothing, a number, a placeholder, or a port and ZooKeeper's path.
+	restOfListEntry = regexp.MustCompile(`\A(:(\d+|\$\{.*?\}|\d{4,5}/\S*))?\s*([,;]|\z)`)
+)
+
+func isSecretName(key string) bool { return secretAssignment.MatchString(key + "=") }
+
 // CutJoinedSecrets removes the value of a property that a stray backslash has joined to another, with a warning. It may
 // be a secret, and a broker logs and quotes the other value. That keeps the joined key, so it is as wrong as before.
 func (f *File) CutJoinedSecrets() {
 	for _, key := range slices.Sorted(maps.Keys(f.Settings)) {
 		s := f.Settings[key]
-		config, isKafkas := kafkaconfig.Resolve(key)
-		isSecret := config.Sensitive() || !isKafkas && secretAssignment.MatchString(key+"=")
-		end := endOfJoinedKey(key, s)
-		if isSecret || end == len(s.Value) {
-			continue
+		value := cutAfter(key, s.Value, append(s.joinedSecrets(key), s.joined, secretInText(key, s.Value)))
+		if value != s.Value {
+			s.Value = value
+			f.Settings[key] = s
+			f.warn(s.Where, "%s: %s", key, strayBackslash)
 		}
-		s.Value = s.Value[:end] + "=..."
-		f.Settings[key] = s
-		f.warn(s.Where, "%s: %s", key, strayBackslash)
 	}
 }
 
-// endOfJoinedKey returns where the key of a joined property ends in a value, or the value's length if it has none. The
-// file's lines show most of them. Only the text can show a secret after a separator, as in a list with a last comma.
-func endOfJoinedKey(key string, s Setting) int {
-	end := len(s.Value)
-	if start := strings.Index(s.Value, s.joined); s.joined != "" && start >= 0 {
-		end = start + len(s.joined)
+// joinedSecrets returns the keys of the continuation lines that are properties of secrets. A plugin's list may have
+// entries of that form, so only a broker's value is searched after a separator.
+func (s Setting) joinedSecrets(key string) []string {
+	var keys []string
+	if isSecretName(s.joined) {
+		keys = append(keys, s.joined)
 	}
-	if IsBrokerKey(key) && HasJoinedSecret(s.Value) {
-		start := secretAssignment.FindStringIndex(s.Value)[0]
-		end = min(end, start+strings.IndexAny(s.Value[start:], "=: \t\n\f\r"))
+	if !IsBrokerKey(key) {
+		return keys
 	}
-	return end
+	for _, at := range continuedKey.FindAllStringIndex(s.continued, -1) {
+		end := at[1] - 1 // before the separator
+		name := s.continued[at[0]:end]
+		if !restOfListEntry.MatchString(s.continued[end:]) && isSecretName(name) {
+			return append(keys, name)
+		}
+	}
+	return keys
+}
+
+// secretInText returns a value up to the end of a secret's key in it, or "". It needs no lines, which a variable lacks.
+func secretInText(key, value string) string {
+	if !IsBrokerKey(key) || !HasJoinedSecret(value) {
+		return ""
+	}
+	start := secretAssignment.FindStringIndex(value)[0]
+	return value[:start+strings.IndexAny(value[start:], "=: \t\n\f\r")]
+}
+
+// cutAfter ends the value of a key after the first of the joined keys. A secret's own value stays whole.
+func cutAfter(key, value string, joinedKeys []string) string {
+	end := len(value)
+	for _, joined := range joinedKeys {
+		if start := strings.Index(value, joined); joined != "" && start >= 0 {
+			end = min(end, start+len(joined))
+		}
+	}
+	if end == len(value) {
+		return value
+	}
+	config, isKafkas := kafkaconfig.Resolve(key)
+	isSecret := config.Sensitive() || !isKafkas && isSecretName(key)
+	if isSecret {
+		return value
+	}
+	return value[:end] + "=..."
 }

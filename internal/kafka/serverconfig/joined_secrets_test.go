@@ -1,27 +1,69 @@
 package serverconfig_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
-func TestAListEntryThatIsNamedLikeASecretIsNoJoinedSecret(t *testing.T) {
+func TestAJoinedSecretIsCutAfterItsKey(t *testing.T) {
 	t.Parallel()
-	for value, want := range map[string]bool{
-		"10.0.0.1:5,example.password:abc":                                 true,
-		"10.0.0.1:5,example.password 1234":                                true,
-		"User:a;confluent.license:1abc":                                   true,
-		"10.0.0.1:5,vault.secret.example.com:100,vault.token.example:100": false,
-		"zk1:2181, zk.secret.example.com:2181/kafka":                      false,
-		"1@a:9093,2@b.token.example.com:9093":                             false,
-		"INTERNAL:SSL,TOKEN:SASL_SSL":                                     false,
-		"A://a:9092,TOKEN://b.token.example.com:9093":                     false,
-		"User:a;User:CN=vault.secret.example.com,OU=token issuers":        false,
-		"a.b.Reporter,com.example.TokenReporter , com.example.Other":      false,
+	for _, line := range []string{
+		"max.connections.per.ip.overrides=10.0.0.1:5,", "max.connections.per.ip.overrides=10.0.0.1:5, ",
+		"super.users=User:a;", "super.users=User:a", "listeners=PLAINTEXT://:9092,", "listeners=PLAINTEXT://:9092",
 	} {
-		if got := serverconfig.HasJoinedSecret(value); got != want {
-			t.Errorf("HasJoinedSecret(%q) = %t, want %t", value, got, want)
+		for _, key := range []string{"example.password", "tls.key", "confluent.license", "ssl.key.password"} {
+			for _, rest := range []string{
+				"=MARKER", " = MARKER", ":MARKER", " MARKER", " : 1MARKER", ":/MARKER", ":42/MARKER", " 123456", ":\\\nMARKER", " \\\nMARKER",
+			} {
+				text := "node.id=1\n" + line + "\\\n  " + key + rest + "\n"
+				file, err := serverconfig.Parse("f", []byte(text), serverconfig.Options{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				config, err := serverconfig.FromFile("f", file, nil)
+				if shown := fmt.Sprint(config, err); strings.Contains(shown, "MARKER") {
+					t.Errorf("FromFile(%q) shows the secret: %s", text, shown)
+				}
+				file.CutJoinedSecrets()
+				outer, start, _ := strings.Cut(line, "=")
+				if got, want := file.Settings[outer].Value, start+key+"=..."; got != want {
+					t.Errorf("%q is cut to %q, want %q", text, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestAJoinedSecretWithoutADotIsNoSuperUser(t *testing.T) {
+	t.Parallel()
+	config, err := serverconfig.Load(project(t, "f", "super.users=User:a\\\ndb_password: MARKER\n"), nil)
+	if err == nil || strings.Contains(err.Error(), "MARKER") {
+		t.Errorf("Load = %v, %v, want an error without the secret", config, err)
+	}
+}
+
+func TestAListEntryThatIsNamedLikeASecretIsNotCut(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{
+		"max.connections.per.ip.overrides=10.0.0.1:5,\\\n vault.secret.example:100,\\\n app.token-service.svc:${env:LIMIT}",
+		"zookeeper.connect=zk1:2181,\\\n zk.secret.example.com:2181/kafka",
+		"controller.quorum.voters=1@a:9093,\\\n 2@b.token.example.com:9093",
+		"listener.security.protocol.map=INTERNAL:SSL,\\\n TOKEN:SASL_SSL",
+		"advertised.listeners=A://a:9092,\\\n TOKEN://b.token.example.com:9093",
+		"super.users=User:a;\\\n User:CN=vault.secret.example.com,OU=a,b.token team",
+		"metric.reporters=a.b.Reporter,\\\n com.example.TokenReporter , \\\n com.example.SecretReporter ",
+		"rsm.config.options=region=eu,\\\n s3.key.prefix=prod/,\\\n bucket=b",
+		"sasl.jaas.config=\\\n com.example.TokenLoginModule required \\\n user=a;",
+	} {
+		file, err := serverconfig.Parse("f", []byte("node.id=1\n"+text), serverconfig.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if file.CutJoinedSecrets(); len(file.Warnings) > 0 {
+			t.Errorf("%q: warnings = %q, want none", text, file.Warnings)
 		}
 	}
 }

@@ -83,7 +83,9 @@ func LoadService(path, service string, overrides []string) (*Config, error) {
 func FromFile(path string, file *File, overrides []string) (*Config, error) {
 	r := &reading{Config: &Config{Properties: map[string]string{}, locations: map[string]string{}, unknown: map[string]string{}}}
 	for key, s := range file.Settings {
-		r.Properties[key], r.locations[key], r.unknown[key] = javaprops.Trim(s.Value), s.Where, s.Unknown
+		r.Properties[key] = javaprops.Trim(cutAfter(key, s.Value, s.joinedSecrets(key))) // errors quote values
+		r.locations[key] = s.Where
+		r.unknown[key] = s.Unknown
 	}
 	r.Warnings, r.Release = file.Warnings, file.Release
 	r.resources = file.resources
