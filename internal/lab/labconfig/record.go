@@ -149,8 +149,9 @@ func mayHoldSecret(key, value string) bool {
 	isOther := func(entry string) bool { return !listenerEntry.MatchString(entry) }
 	listsListeners := formOf(key) == byValue && !slices.ContainsFunc(kafkaconfig.SplitList(value), isOther)
 	config := configset.Config{Key: key, Value: value}
-	if _, known := kafkaconfig.Resolve(key); !known {
-		_, config.Key, _ = kafkaconfig.SplitListener(key)
+	_, known := kafkaconfig.Resolve(key)
+	if _, name, hasPrefix := kafkaconfig.SplitListener(key); hasPrefix && !known {
+		config.Key = "." + name // the names of secrets, such as .key, include the dot
 	}
 	return !listsListeners && config.Shown() != config
 }

@@ -86,6 +86,15 @@ func TestValuesThatOnlyResembleSecretsOrHaveNoSingleSizeAreCompared(t *testing.T
 	}
 }
 
+func TestAPluginsSecretWithAListenersPrefixIsAcceptedAsPresent(t *testing.T) {
+	t.Parallel()
+	for _, key := range []string{"listener.name.internal.key", "listener.name.internal.user.info"} {
+		g := newGate(t, healthy+key+"=MARKER\n")
+		g.replace("accepted:\n", "accepted:\n      "+key+": present\n")
+		g.expectDifferences()
+	}
+}
+
 func TestAnyAcceptsEveryValueButNotARemoval(t *testing.T) {
 	t.Parallel()
 	g := newGate(t, edited(healthy, "max.connections=100"))
