@@ -91,14 +91,26 @@ func TestAFileOfVariablesMayNameThePrincipalOfUnreadACLs(t *testing.T) {
 	}
 }
 
-func TestAConfigMapMayNameThePrincipalOfUnreadACLs(t *testing.T) {
+func TestAConfigMapOrSecretMayNameThePrincipalOfUnreadACLs(t *testing.T) {
 	t.Parallel()
-	pod := "apiVersion: v1\nkind: Pod\nmetadata: {name: p}\nspec:\n  containers:\n  - name: c\n    envFrom: [{configMapRef: {name: m}}]\n" +
-		"    lifecycle: {postStart: {exec: {command: [sh, -c, 'kafka-acls --add --deny-principal User:$WHO --topic t']}}}\n"
-	for who, status := range map[string]int{"bob": 2, "ann": 0} {
-		configMap := "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: m}\ndata: {WHO: " + who + "}\n"
-		dir := directoryWith(t, "grant.sh", grantToBob, "pod.yaml", pod, "m.yaml", configMap)
-		checkACLCommand(t, "explain "+dir+" --operation Read --topic t --principal User:bob", status)
+	for _, hook := range []string{
+		"sh, -c, 'kafka-acls --add --deny-principal User:$WHO --topic t'",
+		`sh, -c, 'curl -d "permission=DENY&principal=User:$WHO" $URL/v3/clusters/c/acls'`,
+		`sh, -c, 'printf "permission=DENY&principal=User:%s" "$WHO" | curl -d @- $URL/v3/clusters/c/acls'`,
+		`curl, -d, 'permission=DENY&principal=User:$(WHO)', 'http://rest.invalid/v3/clusters/c/acls'`,
+	} {
+		pod := "apiVersion: v1\nkind: Pod\nmetadata: {name: p}\nspec:\n  containers:\n  - name: c\n    envFrom: [{configMapRef: {name: m}}]\n" +
+			"    lifecycle: {postStart: {exec: {command: [" + hook + "]}}}\n"
+		for name, variables := range map[string]string{
+			"m.yaml":             "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: m}\ndata: {WHO: NAME}\n",
+			"s.yaml":             "apiVersion: v1\nkind: Secret\nmetadata: {name: m}\nstringData: {WHO: NAME}\n",
+			"kustomization.yaml": "configMapGenerator: [{name: m, literals: [WHO=NAME]}]\n",
+		} {
+			for who, status := range map[string]int{"bob": 2, "ann": 0} {
+				dir := directoryWith(t, "grant.sh", grantToBob, "pod.yaml", pod, name, strings.Replace(variables, "NAME", who, 1))
+				checkACLCommand(t, "explain "+dir+" --operation Read --topic t --principal User:bob", status)
+			}
+		}
 	}
 }
 

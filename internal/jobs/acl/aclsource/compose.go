@@ -114,8 +114,11 @@ func (r *reader) checkFields(in *input, n *yaml.Node, read ...string) {
 			return
 		}
 		visited[n] = true
-		if filekind.ACLLine(n.Value) > 0 {
-			r.addGap(in, gap{message: fmt.Sprintf("%s: the ACLs in the field %.40q are not read", in.place(n.Line), key), text: n.Value})
+		addGap := func(text string) {
+			r.addGap(in, gap{message: fmt.Sprintf("%s: the ACLs in the field %.40q are not read", in.place(n.Line), key), text: text})
+		}
+		if filekind.ACLLine(n.Value) > 0 || filekind.PostsACLs(n.Value) {
+			addGap(n.Value)
 		}
 		firstGap := len(in.file().gaps)
 		for i, child := range n.Content {
@@ -126,11 +129,26 @@ func (r *reader) checkFields(in *input, n *yaml.Node, read ...string) {
 				visit(child, parent, key)
 			}
 		}
-		if gaps := in.file().gaps[firstGap:]; n.Kind == yaml.SequenceNode && len(gaps) > 0 {
-			r.indexUnread(in, gaps[0].message, canonical(n)) // a command may have an item for each argument
+		if n.Kind != yaml.SequenceNode {
+			return
+		}
+		// A command may have an item for each argument.
+		if gaps := in.file().gaps[firstGap:]; len(gaps) > 0 {
+			r.indexUnread(in, gaps[0].message, canonical(n))
+		} else if command := joinedItems(n); filekind.PostsACLs(command) {
+			addGap(command)
 		}
 	}
 	visit(n, "", "")
+}
+
+// joinedItems returns the scalars of a list as one line.
+func joinedItems(list *yaml.Node) string {
+	items := make([]string, len(list.Content))
+	for i, item := range list.Content {
+		items[i] = item.Value
+	}
+	return strings.Join(items, " ")
 }
 
 // canonical returns the value of a node without its comments, layout and order of keys.

@@ -41,12 +41,12 @@ func (r *reader) warnOfMissingACLs() {
 var (
 	// namedPrincipal matches an option or a field that has a principal.
 	namedPrincipal = regexp.MustCompile(`principal\W+\w+(:|%3A)`)
-	// computedPrincipal matches one whose value is expanded.
-	computedPrincipal = regexp.MustCompile(`principal\W+("[^"]*|\S*)[$\x60]`)
+	// computedPrincipal matches one whose value is expanded, or filled in by printf.
+	computedPrincipal = regexp.MustCompile(`principal\W+("[^"]*|\S*)([$\x60]|%s)`)
 )
 
 // indexUnread records whom a text with unread ACLs mentions. A principal that the text does not spell out may come
-// from anywhere in its file, from a file of variables, or from a ConfigMap.
+// from anywhere in its file, from a file of variables, or from a ConfigMap or Secret.
 func (r *reader) indexUnread(in *input, message, text string) {
 	r.unreadWords.add(message, text)
 	spellsOut := namedPrincipal.MatchString(text) && !computedPrincipal.MatchString(text)
@@ -55,7 +55,7 @@ func (r *reader) indexUnread(in *input, message, text string) {
 	}
 	sources := []*input{in, in.file()}
 	for _, file := range r.inputs {
-		hasVariables := file.kind == filekind.Variables || bytes.Contains(file.text, []byte("ConfigMap"))
+		hasVariables := file.kind == filekind.Variables || givesVariablesToPods(file.text)
 		if hasVariables && !file.hidden {
 			sources = append(sources, file)
 		}
@@ -66,6 +66,12 @@ func (r *reader) indexUnread(in *input, message, text string) {
 			r.unreadWords.add(message, string(source.text))
 		}
 	}
+}
+
+// givesVariablesToPods reports whether a text may have a ConfigMap, a Secret in plain text, or a generator of one.
+func givesVariablesToPods(text []byte) bool {
+	has := func(word string) bool { return bytes.Contains(text, []byte(word)) }
+	return slices.ContainsFunc([]string{"ConfigMap", "stringData", "configMapGenerator", "secretGenerator"}, has)
 }
 
 var percentEscapes = regexp.MustCompile(`(%[[:xdigit:]]{2})+`)
