@@ -18,8 +18,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/base/rootless"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -108,13 +106,11 @@ func Up(ctx context.Context, lab *topology.Lab, o Options) (*Lab, error) {
 
 // upLocked implements [Up]. The caller holds the lab's lock.
 func upLocked(ctx context.Context, dir labDir, lab *topology.Lab, o Options) (*Lab, error) {
-	if dir.hasOwner() && !dir.isBeingRemoved(ctx) {
+	if dir.hasOwner() && !dir.isBeingRemoved(ctx) && dir.waitForOwner(ctx) {
 		buildFailed, err := dir.startExisting(ctx, lab, o)
 		switch {
 		case err == nil:
 			return openLab(dir, o)
-		case errors.Is(err, unix.ECONNREFUSED) && dir.waitForOwnerExit(ctx):
-			// The owner was killed a moment ago and has now exited. Rebuild the lab.
 		case !buildFailed:
 			return nil, err
 		}
@@ -140,13 +136,17 @@ func upLocked(ctx context.Context, dir labDir, lab *topology.Lab, o Options) (*L
 	return nil, errors.Join(fmt.Errorf("bring up lab %s: %w", lab.Name, err), dir.teardown(cleanupCtx))
 }
 
-// waitForOwnerExit waits up to five seconds for the owner to release its lock, and reports whether it did. The lock can
-// outlast the owner's socket: a dying process closes its descriptors one after another, and a child that it was just
-// starting may hold copies.
-func (dir labDir) waitForOwnerExit(ctx context.Context) bool {
+// waitForOwner waits up to five seconds until the owner responds or has exited, and reports whether it is still alive.
+// An owner holds its lock before it listens. The lock can also outlast the socket: a dying process closes its
+// descriptors one after another, and a child that it was just starting may hold copies.
+func (dir labDir) waitForOwner(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	return pollUntil(ctx, func() (bool, error) { return !dir.hasOwner(), nil }) == nil
+	_ = pollUntil(ctx, func() (bool, error) { // after a timeout, the next request reports the error
+		_, err := dir.call(ctx, controlRequest{Op: opStatus}, nil)
+		return err == nil || !dir.hasOwner(), nil
+	})
+	return dir.hasOwner()
 }
 
 // logTails returns the last lines of the logs of the owner and the nodes, for the error of a lab that did not come up

@@ -32,7 +32,7 @@ func (dir labDir) killShared(ctx context.Context, group cgroup) (othersRemain bo
 		othersRemain = foreignCount > 0
 		return foreignCount == len(pids), errs
 	})
-	if err == nil && othersRemain && !dir.waitForOwnerExit(ctx) {
+	if err == nil && othersRemain && dir.waitForOwner(ctx) {
 		err = errors.New("its processes run in another container: run the command where brokerlab lab up ran")
 	}
 	return othersRemain, err

@@ -99,6 +99,24 @@ func TestDownCleansUpAfterAnyKill(t *testing.T) {
 	}
 }
 
+func TestUpWaitsForAnOwnerThatDoesNotListenYet(t *testing.T) {
+	t.Parallel()
+	lab := startLab(t, `nodes: {web: {kind: exec, SERVE "80"], ports: [80]}}`, Options{})
+	socket := lab.dir.path("owner.sock")
+	if err := os.Rename(socket, socket+".later"); err != nil {
+		t.Fatal(err)
+	}
+	restored := make(chan error)
+	time.AfterFunc(300*time.Millisecond, func() { restored <- os.Rename(socket+".later", socket) })
+	again, err := Up(testContext(t), lab.state.Asked, Options{})
+	if err = errors.Join(err, <-restored); err != nil {
+		t.Fatalf("Up = %v, want nil", err)
+	}
+	if !again.state.Since.Equal(lab.state.Since) {
+		t.Error("Up built the lab again, want the existing one")
+	}
+}
+
 // If a Down is killed partway, the next Down must remove the rest of the lab.
 func TestDownCleansUpAfterAKilledDown(t *testing.T) {
 	testenv.Long(t, "it builds a lab for each kill")
