@@ -62,7 +62,8 @@ func TestAListEntryThatIsNamedLikeASecretIsNotCut(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if file.CutJoinedSecrets(); len(file.Warnings) > 0 {
+		file.CutJoinedSecrets()
+		if len(file.Warnings) > 0 {
 			t.Errorf("%q: warnings = %q, want none", text, file.Warnings)
 		}
 	}
