@@ -155,7 +155,8 @@ func isEnvironmentFile(text string, isProperty func(key string) bool) bool {
 		return false
 	}
 	s := newSample(file, []byte(text))
-	return !s.hasKey(isProperty) && !s.hasNestedEntries && !s.has(codeFence) && !s.has(dockerfileStart)
+	isOtherFormat := s.hasNestedEntries || s.has(codeFence) || s.has(dockerfileStart)
+	return !s.hasKey(isProperty) && !isOtherFormat
 }
 
 func fromProperties(file *javaprops.File) *File {
