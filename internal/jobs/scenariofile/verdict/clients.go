@@ -140,7 +140,7 @@ func (all Groups) Absent() []string {
 			lines = slices.Concat(lines, g.outageNote(), g.unownedPartitionNote(), g.slotRaceNote())
 		case g.GaveUp > 0 && g.LastError != "":
 			say(g.GaveUp, "clients have given up", g.LastError)
-		case g.connectedInStep && g.Connected == 0 && g.hasUntil, g.connectedInStep && g.Requests:
+		case g.connectedInStep && g.Connected == 0 && g.hasUntil(), g.connectedInStep && g.Requests:
 			say(g.Waiting, "clients are not connected", g.LastError)
 		}
 	}

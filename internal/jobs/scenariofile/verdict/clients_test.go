@@ -59,7 +59,8 @@ func TestAStepNeedsOneConditionWithEvidence(t *testing.T) {
 func TestAnUpperBoundAfterUntilWaitsForTheFirstAttemptOfEachNewGroup(t *testing.T) {
 	busy := groupOf("busy", &fleet.Tally{Started: true, Connected: 10, Counts: counts{fleet.CountOpened: 10}})
 	other := groupOf("other", &fleet.Tally{Started: true, Waiting: 10, Opening: 10, Counts: counts{fleet.CountAttempts: 10}})
-	other.connectedInStep, other.hasUntil = true, true
+	other.connectedInStep = true
+	other.until = append(other.until, *parseCheck(t, "busy.connected = 10"))
 	for text, waits := range map[string]bool{
 		"failed = 0": true, "other.refused < 3": true, "busy.failed = 0": false, "other.connected = 0": false, "other.attempts = 10": false,
 	} {

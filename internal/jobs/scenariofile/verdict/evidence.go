@@ -91,7 +91,7 @@ func (q *evaluation) gaps() []condition.Gap {
 // Example: {connect: [a, b], until: {a.connected: 5}, assert: {failed: 0}}. The step can end while b is still in its handshake.
 func noAttemptHasEnded(q *evaluation, g *Group) *condition.Gap {
 	canTurnFalse := q.Metric.Counter && (q.HoldsAtZero() || q.isShare())
-	justStarted := g.connectedInStep && g.hasUntil
+	justStarted := g.connectedInStep && g.hasUntil()
 	if !canTurnFalse || !justStarted || g.hasAttemptResult() {
 		return nil
 	}

@@ -27,7 +27,7 @@ func TestEachRuleWithholdsAPassUntilItsEvidenceHasCome(t *testing.T) {
 		evidence  func(*Group)
 	}{
 		"no attempt has ended": {
-			rule: each(noAttemptHasEnded), condition: "failed = 0", group: Group{connectedInStep: true, hasUntil: true}, evidence: connects,
+			rule: each(noAttemptHasEnded), condition: "failed = 0", group: Group{connectedInStep: true, until: []topology.Check{{}}}, evidence: connects,
 		},
 		"an untried broker": {
 			rule: each(aBrokerIsUntried), condition: "failed = 0", tally: fleet.Tally{Connected: 5, NotDue: 5},

@@ -29,6 +29,9 @@ func (all Groups) expectsHarm(c *topology.Check, g *Group) bool {
 		}
 	case "records", "responses":
 		low = float64(all.leastIfServed(&c.Metric, g))
+		if g.endsStepBy(c.Metric.Name) {
+			low = min(low, 1) // a served group would have ended the step sooner, at the same count
+		}
 		high = math.Inf(1)
 	case "connected", "working":
 		low = float64(g.Spec.Count)
@@ -41,6 +44,15 @@ func (all Groups) expectsHarm(c *topology.Check, g *Group) bool {
 		return false
 	}
 	return c.Check(condition.Between(low, high, "")).Outcome == condition.Failed
+}
+
+// endsStepBy reports whether the step waits for a counter to rise, and the group adds to it.
+//
+// Example: until: {records: 100}. The count gets there whether all clients are served or only one.
+func (g *Group) endsStepBy(counter string) bool {
+	return slices.ContainsFunc(g.until, func(c topology.Check) bool {
+		return c.Metric.Name == counter && g.isMeasuredBy(&c) && !c.HoldsAtZero()
+	})
 }
 
 // leastIfServed returns how many records or responses a group would have had at least in the step, without harm.

@@ -23,7 +23,6 @@ type Group struct {
 
 	givenUpWaits      []time.Duration // see [Groups.givenUpWaitsInOutage]
 	connectedInStep   bool            // the step connected it
-	hasUntil          bool            // the step has "until" conditions
 	stopped           bool            // a step has disconnected it
 	hasNewCredentials bool            // its credentials have changed; see [Ledger.untriedCredentials]
 	earlierAttempts   int             // how many of the attempts that end in this step began before the change of credentials
@@ -33,7 +32,8 @@ type Group struct {
 	starvedBefore time.Duration // see [Ledger.starved]
 	roundTrip     time.Duration // the least that its links add to a request
 
-	timeout time.Duration // of the step
+	until   []topology.Check // of the step
+	timeout time.Duration    // of the step
 	answers answers
 
 	lastChange  time.Time // when a step last changed the lab
@@ -61,6 +61,9 @@ func (all Groups) givenUpWaitsInOutage() map[string][]time.Duration {
 
 // IsStopped reports whether a step has disconnected the group.
 func (g *Group) IsStopped() bool { return g.stopped }
+
+// hasUntil reports whether the step has "until" conditions.
+func (g *Group) hasUntil() bool { return len(g.until) > 0 }
 
 func (g *Group) isReal() bool { return plan.IsReal(g.Spec) }
 

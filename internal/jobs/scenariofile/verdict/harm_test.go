@@ -105,6 +105,11 @@ func TestHarmIsUncheckedUnlessTheFileExpectsItsStretch(t *testing.T) {
 		{[]string{wait, wait, assert("denied: '> 0'")}, "sdsd", 1},
 		{[]string{assert("records: 0")}, "sd", 0},
 		{[]string{assert("records: '< 20'")}, "sd", 0},
+		{[]string{"{until: {records: 5}}"}, "sd", 1},
+		{[]string{"{until: {records: ['>= 5', '<= 9']}}"}, "sd", 1},
+		{[]string{"{until: {records: '>= 5'}, assert: {a.records: '< 9'}}"}, "sd", 1},
+		{[]string{"{until: {records: '>= 5'}, assert: {a.records: 0}}"}, "sd", 0},
+		{[]string{"{until: {responses: '>= 20'}, assert: {records: '< 9'}}"}, "sd", 0},
 		{[]string{assert("records: '<= 100000'")}, "sd", 1},
 		{[]string{assert("responses: '< 100000'")}, "sd", 1},
 		{[]string{assert("errors: '< 100000'")}, "sd", 1},
@@ -187,6 +192,8 @@ func TestABoundThatPassesWithoutClientsThatAreKeptOutLeavesThemUnchecked(t *test
 		{"{for: 1s, assert: {denied: 0}}, {for: 1s}", "kks", 0},
 		{"{for: 1s, assert: {denied: 0, connected: 0}}", "kk", 0},
 		{"{for: 1s, assert: {dropped: 0}}", "kk", 0},
+		{"{until: {records: 1}, assert: {denied: 0}}", "kk", 1},
+		{"{until: {responses: 1}, assert: {denied: 0}}", "kk", 1},
 	} {
 		if got := ledgerAfter(t, producer, c.steps, c.letters).unansweredClients(); len(got) != c.unchecked {
 			t.Errorf("%+v: unchecked = %q", c, got)

@@ -137,7 +137,6 @@ func (l *Ledger) Groups() Groups {
 			givenUpWaits:      l.givenUpWaits[name],
 			stopped:           l.step.After.Group(name).Disconnected,
 			connectedInStep:   l.step.Does.Connects && l.step.IsAbout(name),
-			hasUntil:          len(l.step.Until) > 0,
 			hasNewCredentials: changed,
 			earlierAttempts:   earlier,
 			movedBroker:       l.step.After.Group(name).Moved,
@@ -145,6 +144,7 @@ func (l *Ledger) Groups() Groups {
 			LastAttempt: l.lastAttempt[name],
 			History:     *l.history(name),
 
+			until:   l.step.Until,
 			timeout: l.step.Timeout,
 			answers: l.answers[name],
 
@@ -207,7 +207,7 @@ func (l *Ledger) AtStart(before Groups) Groups {
 			t.Waiting = 1
 			t.NotDue = c.Count - 1
 		}
-		start = append(start, &Group{Tally: t, Spec: c, connectedInStep: true, hasUntil: true})
+		start = append(start, &Group{Tally: t, Spec: c, connectedInStep: true, until: l.step.Until})
 	}
 	return start
 }

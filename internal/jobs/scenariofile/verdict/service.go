@@ -78,7 +78,7 @@ func (l *Ledger) judgeService(passed []topology.Check) {
 		s.isLockedOut = isExpected && g.isLockedOut()
 		mayRepair := l.step.Action != topology.ActionNone && !l.step.Does.Connects
 		switch {
-		case isExpected, isAllowed && !g.hasUntil: // an until ends while others are still on their way
+		case isExpected, isAllowed && !g.hasUntil(): // an until ends while others are still on their way
 			s.expected = g.Lacking()
 		case mayRepair:
 			s.expected = min(s.expected, g.GaveUp)
