@@ -184,22 +184,23 @@ func (g *Group) Take(now Instant) *Report {
 		g.reportMembers(now)
 	}
 	for _, a := range g.apps {
-		lacksResults := !a.hasResultsSince(max(g.responsesSince, g.successesSince))
-		switch a.state(now) {
+		current := a.state(now)
+		switch current {
 		case working:
 			r.Working++
 		case undecided:
 			r.Undecided++
-			if lacksResults {
-				r.Unanswered++
-			}
 		case notWorking:
 			g.noteBroken(now, a)
-			if lacksResults {
-				r.Unserved++
-			}
 		case stopped:
 			continue
+		}
+		switch {
+		case a.hasResultsSince(max(g.responsesSince, g.successesSince)):
+		case current == notWorking:
+			r.Unserved++
+		default: // also one that works by its results from before a change
+			r.Unanswered++
 		}
 		a.listWaiting(now, &r.Waiting, max(mostListed/len(g.apps), 1))
 	}

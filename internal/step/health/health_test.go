@@ -281,3 +281,18 @@ func TestForgettingSuccessesKeepsErrorsOutsideTheResponses(t *testing.T) {
 		t.Errorf("responses, records, errors and other errors = %v, want %v", got, want)
 	}
 }
+
+func TestAWorkingApplicationIsUnansweredUntilItHasResultsFromAfterAChange(t *testing.T) {
+	g, a := started(Spec{})
+	produce(a, 0, start, true)
+	produce(a, 1, start+s, true)
+	g.ForgetSuccesses(start + 1500*ms)
+	if r := g.Take(start + 1600*ms); r.Working != 1 || r.Unanswered != 1 {
+		t.Errorf("after the change, working, unanswered = %d, %d, want 1, 1", r.Working, r.Unanswered)
+	}
+	produce(a, 0, start+2*s, true)
+	produce(a, 1, start+3*s, true)
+	if r := g.Take(start + 3500*ms); r.Unanswered != 0 {
+		t.Errorf("after new results, unanswered = %d, want 0", r.Unanswered)
+	}
+}
