@@ -1,6 +1,7 @@
 package gates
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -38,6 +39,39 @@ func TestClientsWhoseFirstRequestIsNotDueInTimeAreUnchecked(t *testing.T) {
 		"  - {connect: a, until: {records: 1}, timeout: 10s, assert: {errors: 0}}\n"))
 	if s := r.Scenarios[0]; code != 2 || len(s.Unchecked) != 1 || !strings.Contains(s.Unchecked[0], "4 of 5") {
 		t.Errorf("run = exit %d with %q and unchecked %q, want one entry on four clients", code, s.Message, s.Unchecked)
+	}
+}
+
+//nolint:paralleltest // a client that lacks CPU time becomes overdue, and until can miss an exact count
+func TestAStepThatTheFirstClientEndsDoesNotHideTheSecond(t *testing.T) {
+	harness.NeedIdleMachine(t)
+	// The second client starts two round trips after the first, and is still connecting at the first record.
+	const file = harness.OneTopic + `subnets: {dc: {cidr: 10.1.0.0/24, link: {rtt: 250ms}}}
+nodes: {broker1: {kind: broker, config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}}}
+acls:
+  - {principal: "User:ANONYMOUS", operation: WRITE, resource: "Topic:t"}
+  - {principal: "User:ANONYMOUS", operation: WRITE, resource: "Topic:t", permission: DENY, host: 10.1.0.66}
+clients: {a: {count: 2, behaviour: produce, topic: t, parallel: 1, addresses: [10.1.0.10, %s], every: %s}}
+steps: [{connect: a, %s}]
+`
+	const allowed, denied = "10.1.0.11", "10.1.0.66"
+	for name, c := range map[string]struct {
+		second, every, keys string
+		code, unchecked     int
+	}{
+		"served":                 {allowed, "1s", "until: {records: 1}, assert: {denied: 0}", 0, 0},
+		"denied":                 {denied, "1s", "until: {records: 1}, assert: {denied: 0}", 1, 0},
+		"denied after connected": {denied, "1s", "until: {connected: 1}, assert: {denied: 0}", 1, 0},
+		"denied without a bound": {denied, "1s", "until: {records: 4}", 2, 1},
+		"not due":                {allowed, "1h", "until: {records: 1}, timeout: 5s, assert: {errors: 0}", 2, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			text := fmt.Sprintf(file, c.second, c.every, c.keys)
+			code, r := harness.RunScenarios(t, "--strict", harness.WriteFile(t, t.TempDir(), "s.yaml", text))
+			if s := r.Scenarios[0]; code != c.code || len(s.Unchecked) != c.unchecked {
+				t.Errorf("run = exit %d with %q and unchecked %q, want exit %d and %d entries", code, s.Message, s.Unchecked, c.code, c.unchecked)
+			}
+		})
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/internal/step/health"
 )
 
@@ -254,6 +255,9 @@ func (m *member) addResponsesToHealth(details *health.Details, now time.Time) {
 		details.Unanswered++
 	default:
 		details.Unserved++
+		if m.state == waiting && now.Sub(m.waitingSince) < condition.Overdue {
+			details.Connecting++
+		}
 	}
 	if m.failing && m.state != stopped {
 		details.Failing++

@@ -38,6 +38,9 @@ type Details struct {
 	// last forgotten. It includes those that are not due to start. Unserved is how many more have had none, because
 	// they are not connected or do not work.
 	Unanswered, Unserved int
+	// Connecting is how many of the Unserved wait for a connection that is not overdue yet. An application in that
+	// state counts as Unanswered instead.
+	Connecting int
 	// Unused is how many producers have no connection to a broker only because their first record is not due yet.
 	Unused int
 	// Failing is how many clients without an application had an error in their latest response that no library would
@@ -94,6 +97,7 @@ func (d *Details) Extend(later *Details) {
 	d.Backlogged = later.Backlogged
 	d.Unanswered = later.Unanswered
 	d.Unserved = later.Unserved
+	d.Connecting = later.Connecting
 	d.Unused = later.Unused
 	d.Failing = later.Failing
 	d.Postponed = later.Postponed
@@ -111,6 +115,7 @@ func (d *Details) Add(other *Details) {
 	d.Backlogged += other.Backlogged
 	d.Unanswered += other.Unanswered
 	d.Unserved += other.Unserved
+	d.Connecting += other.Connecting
 	d.Unused += other.Unused
 	d.Failing += other.Failing
 	d.Postponed += other.Postponed

@@ -23,29 +23,40 @@ type answers struct {
 	isLockoutExpected bool
 }
 
+// withoutResponse returns how many of the group's clients have had no response.
+func (g *Group) withoutResponse() int { return g.Health.Unanswered + g.Health.Unserved }
+
+// awaited returns how many of those clients a bound waits for: all but the ones that are kept out.
+func (g *Group) awaited() int {
+	if g.answers.complete || g.answers.isNotDue {
+		return 0
+	}
+	return g.Health.Unanswered + g.Health.Connecting
+}
+
 // clientsAreUnanswered returns a gap with no upper bound for the metrics errors and denied, if clients of the group
 // still expect their first response.
 //
 // Example: {connect: a, until: {connected: 100%}, assert: {denied: 0}}. Only two of 30 clients have sent a record.
 func clientsAreUnanswered(q *evaluation, g *Group) *condition.Gap {
-	isAwaited := g.Health.Unanswered > 0 && !g.answers.complete && !g.answers.isNotDue
-	if !q.counts(fleet.CountErrors, fleet.CountDenied) || !isAwaited {
+	if !q.counts(fleet.CountErrors, fleet.CountDenied) || g.awaited() == 0 {
 		return nil
 	}
-	gap := q.mayBeHigher(g.timeout, "%d of %d clients of group %s have had no response yet",
-		g.Health.Unanswered, g.Spec.Count, g.Spec.Name)
+	gap := q.mayBeHigher(max(g.timeout, condition.Overdue), "%d of %d clients of group %s have had no response yet",
+		g.awaited(), g.Spec.Count, g.Spec.Name)
 	gap.OfClients = true
 	return gap
 }
 
 // noteAnswers records a group whose clients have all had a response.
 func (l *Ledger) noteAnswers(g *Group) {
-	if !g.stopped && g.Health.Unanswered+g.Health.Unserved == 0 {
+	if !g.stopped && g.withoutResponse() == 0 {
 		l.answers[g.Spec.Name] = answers{complete: true}
 	}
 }
 
 // judgeAnswers records the clients that the passed bounds of a step have not covered, because they were kept out.
+// They may have connected since, while another condition waited.
 func (l *Ledger) judgeAnswers(passed []topology.Check) {
 	all := l.Groups()
 	for _, g := range all {
@@ -58,8 +69,8 @@ func (l *Ledger) judgeAnswers(passed []topology.Check) {
 		case a.complete, a.isNotDue:
 		case a.isLockoutExpected:
 			a.unchecked = ""
-		case bound >= 0 && g.Health.Unserved > 0:
-			a.unchecked = l.describeUncoveredClients(&passed[bound], g, g.Health.Unserved) +
+		case bound >= 0 && g.withoutResponse() > 0:
+			a.unchecked = l.describeUncoveredClients(&passed[bound], g, g.withoutResponse()) +
 				"they were not served; add " + g.healthyCondition("") + " to that step, or a lower number for that group"
 		}
 		l.answers[g.Spec.Name] = a
@@ -83,10 +94,10 @@ func (l *Ledger) forgetAnswers() {
 func (l *Ledger) StopWaiting(c *topology.Check) {
 	for _, g := range l.Groups().coveredBy(c) {
 		mayNotBeDue := g.NotDue > 0 || g.Round+SettleTime > g.timeout
-		if !mayNotBeDue || g.Health.Unanswered == 0 || g.answers.complete || g.answers.isNotDue {
+		if !mayNotBeDue || g.awaited() == 0 {
 			continue
 		}
-		l.answers[g.Spec.Name] = answers{isNotDue: true, unchecked: l.describeUncoveredClients(c, g, g.Health.Unanswered) +
+		l.answers[g.Spec.Name] = answers{isNotDue: true, unchecked: l.describeUncoveredClients(c, g, g.awaited()) +
 			fmt.Sprintf("their first request was not due within %v; shorten every, or give the step a longer for", g.timeout)}
 	}
 }

@@ -49,6 +49,9 @@ func periodOf(letter rune) *fleet.Tally {
 	case 'k', 'w':
 		t.Connected, t.Working, t.Waiting, t.Health.Unserved = 0, 0, 1, 1
 		t.Counts[fleet.CountRefused] = 1
+		if letter == 'w' {
+			t.Health.Connecting = 1
+		}
 		t.Pending[fleet.AdmissionLatency] = []time.Duration{map[rune]time.Duration{'k': time.Minute}[letter]}
 	case 'g':
 		t.Connected, t.Working, t.GaveUp, t.Counts[fleet.CountDropped] = 0, 0, 1, 1
@@ -151,6 +154,9 @@ func TestABoundOnErrorsNeedsAResponseToEachClientSinceTheLastChangeOfAccess(t *t
 		{"{for: 1s}", "uu", "errors < 5%", true},
 		{"{for: 1s}", "uu", "throttled = 0", false},
 		{"{for: 1s}", "su", "denied = 0", false},
+		{"{for: 1s}", "ww", "denied = 0", true},
+		{"{for: 1s}", "wk", "denied = 0", false},
+		{"{for: 1s}", "sw", "denied = 0", false},
 		{"{restart: b}", "su", "denied = 0", false},
 		{"{password: {alice: x}}", "su", "denied = 0", true},
 		{"{restart: b, with: {config: {super.users: 'User:alice'}}}", "su", "denied = 0", true},
@@ -189,6 +195,7 @@ func TestABoundThatPassesWithoutClientsThatAreKeptOutLeavesThemUnchecked(t *test
 	}{
 		{"{for: 1s, assert: {denied: 0}}", "kk", 1},
 		{"{for: 1s, assert: {denied: 0}}", "sk", 0},
+		{"{for: 1s, assert: {denied: 0}}", "ku", 1}, // it connected after the bound was judged
 		{"{for: 1s, assert: {denied: 0}}, {for: 1s}", "kks", 0},
 		{"{for: 1s, assert: {denied: 0, connected: 0}}", "kk", 0},
 		{"{for: 1s, assert: {dropped: 0}}", "kk", 0},
