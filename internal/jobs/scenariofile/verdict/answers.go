@@ -19,6 +19,8 @@ type answers struct {
 	// unchecked describes the clients without which a bound has passed, or is "".
 	unchecked string
 	isNotDue  bool // a bound has stopped waiting for them, and no later one waits again
+	// hasTimedOut is set once a bound has waited for a step's timeout. Connecting clients then count as kept out.
+	hasTimedOut bool
 	// isLockoutExpected is set once a condition has expected that clients are kept out. They need no response.
 	isLockoutExpected bool
 }
@@ -28,8 +30,11 @@ func (g *Group) withoutResponse() int { return g.Health.Unanswered + g.Health.Un
 
 // awaited returns how many of those clients a bound waits for: all but the ones that are kept out.
 func (g *Group) awaited() int {
-	if g.answers.complete || g.answers.isNotDue {
+	switch {
+	case g.answers.complete, g.answers.isNotDue:
 		return 0
+	case g.answers.hasTimedOut:
+		return g.Health.Unanswered
 	}
 	return g.Health.Unanswered + g.Health.Connecting
 }
@@ -42,7 +47,7 @@ func clientsAreUnanswered(q *evaluation, g *Group) *condition.Gap {
 	if !q.counts(fleet.CountErrors, fleet.CountDenied) || g.awaited() == 0 {
 		return nil
 	}
-	gap := q.mayBeHigher(max(g.timeout, condition.Overdue), "%d of %d clients of group %s have had no response yet",
+	gap := q.mayBeHigher(g.timeout, "%d of %d clients of group %s have had no response yet",
 		g.awaited(), g.Spec.Count, g.Spec.Name)
 	gap.OfClients = true
 	return gap
@@ -93,12 +98,14 @@ func (l *Ledger) forgetAnswers() {
 // that time are unchecked until they get a response, and no later condition waits for them.
 func (l *Ledger) StopWaiting(c *topology.Check) {
 	for _, g := range l.Groups().coveredBy(c) {
+		g.answers.hasTimedOut = true
 		mayNotBeDue := g.NotDue > 0 || g.Round+SettleTime > g.timeout
-		if !mayNotBeDue || g.awaited() == 0 {
-			continue
+		if n := g.awaited(); mayNotBeDue && n > 0 {
+			g.answers.isNotDue = true
+			g.answers.unchecked = l.describeUncoveredClients(c, g, n) +
+				fmt.Sprintf("their first request was not due within %v; shorten every, or give the step a longer for", g.timeout)
 		}
-		l.answers[g.Spec.Name] = answers{isNotDue: true, unchecked: l.describeUncoveredClients(c, g, g.awaited()) +
-			fmt.Sprintf("their first request was not due within %v; shorten every, or give the step a longer for", g.timeout)}
+		l.answers[g.Spec.Name] = g.answers
 	}
 }
 

@@ -188,6 +188,19 @@ func TestOnlyClientsThatWereNotDueAreUncheckedAfterTheTimeout(t *testing.T) {
 	}
 }
 
+func TestClientsThatAreStillConnectingAtTheTimeoutAreKeptOut(t *testing.T) {
+	for until, unchecked := range map[string]int{"refused: '> 0'": 0, "attempts: '> 0'": 1} {
+		l := ledgerAfter(t, producer, "{until: {"+until+"}, timeout: 1s}", "ww")
+		check := parseCheck(t, "denied = 0")
+		l.StopWaiting(check)
+		got := l.Groups().Check("assert", check)
+		l.judgeAnswers(append(l.step.Until, *check))
+		if lines := l.unansweredClients(); got.Outcome != Passed || len(lines) != unchecked {
+			t.Errorf("until %s: check = %+v, unchecked %q, want a pass and %d entries", until, got, lines, unchecked)
+		}
+	}
+}
+
 func TestABoundThatPassesWithoutClientsThatAreKeptOutLeavesThemUnchecked(t *testing.T) {
 	for _, c := range []struct {
 		steps, letters string
