@@ -140,6 +140,7 @@ func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) 
 	if err != nil {
 		return err
 	}
+	r.ledger.EndWait()
 	limit := r.evidenceTimeout(s)
 	if verdict.WorstOf(until) != verdict.Passed {
 		limit = settleTime

@@ -11,10 +11,27 @@ import (
 
 // This file decides what a passed condition says about harm to one group.
 
+// progress is how far a group had got when the step's conditions were first judged. An assert that waits for evidence
+// extends the step, which must not change what the other conditions say.
+type progress struct {
+	dueRequests int
+	isStarting  bool // its rate or parallel still held clients back
+}
+
+// EndWait records the progress of the groups when the step's "until" or "for" has ended.
+func (l *Ledger) EndWait() {
+	for _, g := range l.Groups() {
+		l.progress[g.Spec.Name] = progress{dueRequests: g.dueRequests(), isStarting: g.NotDue > 0}
+	}
+}
+
 // expectsHarm reports whether a condition would be false if all of a group's clients were served, whatever happens to
 // the other groups. NAME.denied: "> 0" is an example. Dropped connections and timeouts do not count: they pass as soon
 // as an action takes effect, whatever follows.
 func (all Groups) expectsHarm(c *topology.Check, g *Group) bool {
+	if g.reachesWhileStarting(c) {
+		return false
+	}
 	others := 0.0 // the clients of the other groups that the condition covers
 	for _, other := range all {
 		if other != g && other.isMeasuredBy(c) && !other.stopped {
@@ -29,9 +46,6 @@ func (all Groups) expectsHarm(c *topology.Check, g *Group) bool {
 		}
 	case "records", "responses":
 		low = float64(all.leastIfServed(&c.Metric, g))
-		if g.endsStepBy(c.Metric.Name) {
-			low = min(low, 1) // a served group would have ended the step sooner, at the same count
-		}
 		high = math.Inf(1)
 	case "connected", "working":
 		low = float64(g.Spec.Count)
@@ -46,21 +60,41 @@ func (all Groups) expectsHarm(c *topology.Check, g *Group) bool {
 	return c.Check(condition.Between(low, high, "")).Outcome == condition.Failed
 }
 
-// endsStepBy reports whether the step waits for a counter to rise, and the group adds to it.
+// reachesWhileStarting reports whether a condition is on a number of served clients that "until" saw before all clients
+// of the group had started.
 //
-// Example: until: {records: 100}. The count gets there whether all clients are served or only one.
-func (g *Group) endsStepBy(counter string) bool {
+// Example: until: {connected: 3} for six clients with rate: 2. It says nothing about the other three.
+func (g *Group) reachesWhileStarting(c *topology.Check) bool {
+	countsServed := c.Metric.Name == "connected" || c.Metric.Name == "working"
+	hasEndedEarly := g.hasUntil() && g.progress.isStarting
+	return countsServed && hasEndedEarly && !c.HoldsAtZero()
+}
+
+// endsStepByTraffic reports whether the step waits for a number of records or responses that the group adds to.
+//
+// Example: until: {records: 100}. A served group would have ended the step sooner, at the same count.
+func (g *Group) endsStepByTraffic() bool {
 	return slices.ContainsFunc(g.until, func(c topology.Check) bool {
-		return c.Metric.Name == counter && g.isMeasuredBy(&c) && !c.HoldsAtZero()
+		countsTraffic := c.Metric.Name == "records" || c.Metric.Name == "responses"
+		return countsTraffic && g.isMeasuredBy(&c) && !c.HoldsAtZero()
 	})
+}
+
+// dueRequests returns how many requests of the group have been due in the step.
+func (g *Group) dueRequests() int {
+	due, _ := g.counterTotal(&condition.Metric{Name: string(fleet.CountResponses)})
+	return max(due, g.dueOperations())
 }
 
 // leastIfServed returns how many records or responses a group would have had at least in the step, without harm.
 func (all Groups) leastIfServed(m *condition.Metric, g *Group) int {
 	readsRecords := m.Name == string(fleet.CountRecords) && fleet.Behaviour(g.Spec.Behaviour) == fleet.Consume
 	if !readsRecords {
-		due, _ := g.counterTotal(m)
-		return max(due, g.dueOperations())
+		oneIfDue := min(g.dueRequests(), 1)
+		if g.endsStepByTraffic() {
+			return oneIfDue
+		}
+		return max(g.progress.dueRequests, oneIfDue)
 	}
 	isFeeder := func(other *Group) bool {
 		return fleet.Behaviour(other.Spec.Behaviour) == fleet.Produce && other.Spec.Topic == g.Spec.Topic && !other.stopped

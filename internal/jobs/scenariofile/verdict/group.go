@@ -32,9 +32,10 @@ type Group struct {
 	starvedBefore time.Duration // see [Ledger.starved]
 	roundTrip     time.Duration // the least that its links add to a request
 
-	until   []topology.Check // of the step
-	timeout time.Duration    // of the step
-	answers answers
+	until    []topology.Check // of the step
+	timeout  time.Duration    // of the step
+	answers  answers
+	progress progress
 
 	lastChange  time.Time // when a step last changed the lab
 	hasNewQuota bool      // it has not run for a whole window of a new quota yet

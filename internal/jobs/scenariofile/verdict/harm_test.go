@@ -74,6 +74,7 @@ func ledgerAfter(t *testing.T, group, steps, letters string) *Ledger {
 			l.MarkChange()
 		}
 		l.Add(Tallies{"a": periodOf(letter)})
+		l.EndWait()
 		var results []CheckResult
 		checks := slices.Concat(s.Until, s.Assert)
 		for k := range checks {
@@ -112,7 +113,7 @@ func TestHarmIsUncheckedUnlessTheFileExpectsItsStretch(t *testing.T) {
 		{[]string{"{until: {records: ['>= 5', '<= 9']}}"}, "sd", 1},
 		{[]string{"{until: {records: '>= 5'}, assert: {a.records: '< 9'}}"}, "sd", 1},
 		{[]string{"{until: {records: '>= 5'}, assert: {a.records: 0}}"}, "sd", 0},
-		{[]string{"{until: {responses: '>= 20'}, assert: {records: '< 9'}}"}, "sd", 0},
+		{[]string{"{until: {responses: '>= 9'}, assert: {records: '<= 9'}}"}, "sd", 1},
 		{[]string{assert("records: '<= 100000'")}, "sd", 1},
 		{[]string{assert("responses: '< 100000'")}, "sd", 1},
 		{[]string{assert("errors: '< 100000'")}, "sd", 1},

@@ -28,6 +28,8 @@ type Ledger struct {
 	// answers has, by group, whether each client has had a response since the last change of access. See answers.go.
 	answers    map[string]answers
 	unanswered []string // what earlier changes of access have left unchecked
+	// progress has, by group, what [Ledger.EndWait] has recorded in the current step.
+	progress map[string]progress
 	// harms has, by group, the harm that the run has seen. See harm.go.
 	harms map[string]*harmLog
 	// histories has, by group, what the causes of a failure and the summary of a pass need from earlier steps.
@@ -85,6 +87,7 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 		}
 	}
 	l.Tallies = Tallies{}
+	l.progress = map[string]progress{}
 	return before
 }
 
@@ -144,9 +147,10 @@ func (l *Ledger) Groups() Groups {
 			LastAttempt: l.lastAttempt[name],
 			History:     *l.history(name),
 
-			until:   l.step.Until,
-			timeout: l.step.Timeout,
-			answers: l.answers[name],
+			until:    l.step.Until,
+			timeout:  l.step.Timeout,
+			answers:  l.answers[name],
+			progress: l.progress[name],
 
 			restarted:     l.step.Does.Ends || l.step.Does.Starts,
 			starvedBefore: l.starved[name],

@@ -114,6 +114,9 @@ func (l *Ledger) wasLockedOut(group string) bool {
 func (all Groups) expectsUnserved(c *topology.Check, g *Group) bool {
 	switch c.Metric.Name {
 	case "connected", "working", "waiting":
+		if g.reachesWhileStarting(c) {
+			return false
+		}
 		others := 0
 		for _, other := range all {
 			if other != g && other.isMeasuredBy(c) {

@@ -108,3 +108,35 @@ func TestAGroupThatIsOnlySlowToConnectIsNotLockedOut(t *testing.T) {
 		}
 	}
 }
+
+func TestAWaitForEvidenceDoesNotMakeALooseBoundExpectALockout(t *testing.T) {
+	for bound, unchecked := range map[string]int{"'<= 10'": 0, "'<= 30'": 1} {
+		l := ledgerAfter(t, producer, "{for: 1s, assert: {records: "+bound+"}}", "s")
+		l.Begin(&l.plan.Steps[1])
+		l.Add(Tallies{"a": periodOf('k')})
+		l.EndWait()
+		l.Add(Tallies{"a": periodOf('k')})
+		l.Pass([]CheckResult{{Outcome: Passed}})
+		if got := l.Groups()[0].unexpectedlyUnserved(); len(got) != unchecked {
+			t.Errorf("records %s: unchecked = %q, want %d entries", bound, got, unchecked)
+		}
+	}
+}
+
+func TestACountOfClientsThatUntilSawBeforeAllHadStartedExpectsNoLockout(t *testing.T) {
+	for notDue, isExpected := range map[int]bool{0: true, 3: false} {
+		l := ledgerAfter(t, producer, "{until: {connected: 1}}", "s")
+		l.plan.Group("a").Count = 4
+		l.Begin(&l.plan.Steps[1])
+		l.Add(Tallies{"a": {Started: true, Connected: 1, NotDue: notDue, GaveUp: 3 - notDue}})
+		l.EndWait()
+		l.Add(Tallies{"a": {Started: true, Connected: 1, GaveUp: 3}})
+		all := l.Groups()
+		until := &l.step.Until[0]
+		harm := all.expectsHarm(until, all[0])
+		lockout := all.expectsUnserved(until, all[0])
+		if harm != isExpected || lockout != isExpected {
+			t.Errorf("with %d not due, expects harm, lockout = %t, %t, want %t", notDue, harm, lockout, isExpected)
+		}
+	}
+}
