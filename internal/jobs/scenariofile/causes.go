@@ -151,6 +151,12 @@ func (r *run) withoutCause() []string {
 		return nil
 	}
 	lines := []string{"no cause was found"}
+	for _, u := range checks {
+		if u.Overshot() {
+			lines = append(lines, fmt.Sprintf(`until can miss an exact count: if more is acceptable, write %s: ">= %.0f"`,
+				u.Result.Metric, u.Condition.Value))
+		}
+	}
 	connectedIn := r.planned.Number - 1
 	for _, g := range r.groups() {
 		counts := func(u verdict.Unmet) bool {

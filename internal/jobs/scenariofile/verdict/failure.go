@@ -56,6 +56,18 @@ type Unmet struct {
 	Result    *CheckResult
 }
 
+// Overshot reports whether "until" has waited for an exact count that the counter has gone past. A counter can skip a
+// value between two readings.
+func (u Unmet) Overshot() bool {
+	c := u.Condition
+	if c == nil || u.Result.Kind != "until" || u.Result.Value == nil {
+		return false
+	}
+	isCount := c.Metric.Counter && c.Metric.Unit != condition.Share
+	awaitsExactValue := c.Op == condition.Equal && c.Value > 0
+	return isCount && awaitsExactValue && *u.Result.Value > c.Value
+}
+
 // ExpectsDenials reports whether a condition has failed, and could have held if more requests had been denied.
 func (u Unmet) ExpectsDenials() bool {
 	if u.Condition == nil || u.Result.Outcome != Failed {

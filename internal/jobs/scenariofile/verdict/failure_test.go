@@ -158,3 +158,23 @@ func TestTheAllowOfABystanderDoesNotExplainTooFewDenials(t *testing.T) {
 		t.Errorf("causes = %v, want none", causes)
 	}
 }
+
+func TestOnlyAnExactCountThatUntilWaitsForCanBeOvershot(t *testing.T) {
+	for _, c := range []struct {
+		kind, condition string
+		want            bool
+	}{
+		{"until", "records = 20", true},
+		{"until", "records = 40", false},
+		{"until", "records <= 20", false},
+		{"until", "errors = 0", false},
+		{"until", "errors = 20%", false},
+		{"until", "connected = 20", false},
+		{"assert", "records = 20", false},
+	} {
+		u := Unmet{Condition: parseCheck(t, c.condition), Result: &CheckResult{Kind: c.kind, Value: new(30.0)}}
+		if got := u.Overshot(); got != c.want {
+			t.Errorf("%s %s at 30: Overshot = %t, want %t", c.kind, c.condition, got, c.want)
+		}
+	}
+}
