@@ -151,12 +151,6 @@ func (r *run) withoutCause() []string {
 		return nil
 	}
 	lines := []string{"no cause was found"}
-	for _, u := range checks {
-		if u.Overshot() {
-			lines = append(lines, fmt.Sprintf(`until can miss an exact count: if more is acceptable, write %s: ">= %.0f"`,
-				u.Result.Metric, u.Condition.Value))
-		}
-	}
 	connectedIn := r.planned.Number - 1
 	for _, g := range r.groups() {
 		counts := func(u verdict.Unmet) bool {
@@ -173,4 +167,16 @@ func (r *run) withoutCause() []string {
 		}
 	}
 	return append(lines, firstLines(changes, "changes")...)
+}
+
+// overshootHints suggests a lower bound for each exact count that "until" has missed.
+func (r *run) overshootHints() []string {
+	var lines []string
+	for _, u := range r.unmetChecks() {
+		if u.Overshot() {
+			lines = append(lines, fmt.Sprintf(`until can miss an exact count: if more is acceptable, write %s: ">= %.0f"`,
+				u.Result.Metric, u.Condition.Value))
+		}
+	}
+	return lines
 }

@@ -103,7 +103,7 @@ func (r *run) describeProblems(lines []string) {
 			lines = append(lines, c.Problem(r.Result.File))
 		}
 	}
-	explanation := slices.Concat(firstLines(r.step.Causes, "causes"), r.withoutCause())
+	explanation := slices.Concat(firstLines(r.step.Causes, "causes"), r.withoutCause(), r.overshootHints())
 	r.step.Message = strings.Join(slices.Concat(lines, explanation, r.step.Notes), "\n")
 }
 
