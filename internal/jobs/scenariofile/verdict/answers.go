@@ -47,7 +47,7 @@ func clientsAreUnanswered(q *evaluation, g *Group) *condition.Gap {
 	if !q.counts(fleet.CountErrors, fleet.CountDenied) || g.awaited() == 0 {
 		return nil
 	}
-	gap := q.mayBeHigher(g.timeout, "%d of %d clients of group %s have had no response yet",
+	gap := q.mayBeHigher(max(g.timeout, condition.Overdue), "%d of %d clients of group %s have had no response yet",
 		g.awaited(), g.Spec.Count, g.Spec.Name)
 	gap.OfClients = true
 	return gap
@@ -76,7 +76,8 @@ func (l *Ledger) judgeAnswers(passed []topology.Check) {
 			a.unchecked = ""
 		case bound >= 0 && g.withoutResponse() > 0:
 			a.unchecked = l.describeUncoveredClients(&passed[bound], g, g.withoutResponse()) +
-				"they were not served; add " + g.healthyCondition("") + " to that step, or a lower number for that group"
+				"they were not served; add " + g.healthyCondition("") +
+				" to that step, or assert a lower number for that group in a later step"
 		}
 		l.answers[g.Spec.Name] = a
 	}
@@ -97,13 +98,17 @@ func (l *Ledger) forgetAnswers() {
 // StopWaiting records that a condition has waited for the step's timeout. The clients that may not have been due in
 // that time are unchecked until they get a response, and no later condition waits for them.
 func (l *Ledger) StopWaiting(c *topology.Check) {
+	waitKey := "for"
+	if len(l.step.Until) > 0 {
+		waitKey = "timeout"
+	}
 	for _, g := range l.Groups().coveredBy(c) {
 		g.answers.hasTimedOut = true
 		mayNotBeDue := g.NotDue > 0 || g.Round+SettleTime > g.timeout
 		if n := g.awaited(); mayNotBeDue && n > 0 {
 			g.answers.isNotDue = true
 			g.answers.unchecked = l.describeUncoveredClients(c, g, n) +
-				fmt.Sprintf("their first request was not due within %v; shorten every, or give the step a longer for", g.timeout)
+				fmt.Sprintf("their first request was not due within %v; shorten every, or give the step a longer %s", g.timeout, waitKey)
 		}
 		l.answers[g.Spec.Name] = g.answers
 	}
