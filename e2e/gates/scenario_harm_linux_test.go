@@ -124,12 +124,19 @@ func TestACountOnTheWayUpDoesNotExcuseALaterLockout(t *testing.T) {
 	harness.NeedIdleMachine(t)
 	const file = harness.OneTopic + harness.PlainSubnet + `nodes: {broker1: {kind: broker, config: {max.connections.per.ip: %d}}}
 clients: {a: {count: 4, from: 10.1.0.10, rate: 1}}
-steps: [{connect: a, until: {connected: 2}}, {for: 3s, assert: {dropped: 0}}]
+steps: [{connect: a, %s}, {for: 3s, assert: {dropped: 0}}]
 `
-	for limit, unchecked := range map[int]int{3: 1, 4: 0} {
-		code, r := harness.RunScenarios(t, "--strict", harness.WriteFile(t, t.TempDir(), "s.yaml", fmt.Sprintf(file, limit)))
-		if s := r.Scenarios[0]; code != 2*unchecked || len(s.Unchecked) != unchecked {
-			t.Errorf("limit %d: run = exit %d with %q and unchecked %q, want %d entries", limit, code, s.Message, s.Unchecked, unchecked)
+	for _, c := range []struct {
+		keys             string
+		limit, unchecked int
+	}{
+		{"until: {connected: 2}", 3, 1},
+		{"until: {connected: 2}", 4, 0},
+		{"for: 1500ms, assert: {connected: 2}", 3, 1},
+	} {
+		code, r := harness.RunScenarios(t, "--strict", harness.WriteFile(t, t.TempDir(), "s.yaml", fmt.Sprintf(file, c.limit, c.keys)))
+		if s := r.Scenarios[0]; code != 2*c.unchecked || len(s.Unchecked) != c.unchecked {
+			t.Errorf("%+v: run = exit %d with %q and unchecked %q", c, code, s.Message, s.Unchecked)
 		}
 	}
 }

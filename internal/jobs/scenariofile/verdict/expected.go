@@ -60,14 +60,13 @@ func (all Groups) expectsHarm(c *topology.Check, g *Group) bool {
 	return c.Check(condition.Between(low, high, "")).Outcome == condition.Failed
 }
 
-// reachesWhileStarting reports whether a condition is on a number of served clients that "until" saw before all clients
+// reachesWhileStarting reports whether a condition is on a number of served clients that was read before all clients
 // of the group had started.
 //
 // Example: until: {connected: 3} for six clients with rate: 2. It says nothing about the other three.
 func (g *Group) reachesWhileStarting(c *topology.Check) bool {
 	countsServed := c.Metric.Name == "connected" || c.Metric.Name == "working"
-	hasEndedEarly := g.hasUntil() && g.progress.isStarting
-	return countsServed && hasEndedEarly && !c.HoldsAtZero()
+	return countsServed && g.progress.isStarting && !c.HoldsAtZero()
 }
 
 // endsStepByTraffic reports whether the step waits for a number of records or responses that the group adds to.

@@ -77,8 +77,9 @@ func (l *Ledger) judgeService(passed []topology.Check) {
 		s.isCovered = isExpected || isAllowed
 		s.isLockedOut = isExpected && g.isLockedOut()
 		mayRepair := l.step.Action != topology.ActionNone && !l.step.Does.Connects
+		othersAreOnTheirWay := g.hasUntil() || g.progress.isStarting
 		switch {
-		case isExpected, isAllowed && !g.hasUntil(): // an until ends while others are still on their way
+		case isExpected, isAllowed && !othersAreOnTheirWay:
 			s.expected = g.Lacking()
 		case mayRepair:
 			s.expected = min(s.expected, g.GaveUp)

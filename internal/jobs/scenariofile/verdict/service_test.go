@@ -123,7 +123,7 @@ func TestAWaitForEvidenceDoesNotMakeALooseBoundExpectALockout(t *testing.T) {
 	}
 }
 
-func TestACountOfClientsThatUntilSawBeforeAllHadStartedExpectsNoLockout(t *testing.T) {
+func TestACountOfClientsFromBeforeAllHadStartedExpectsNoLockout(t *testing.T) {
 	for notDue, isExpected := range map[int]bool{0: true, 3: false} {
 		l := ledgerAfter(t, producer, "{until: {connected: 1}}", "s")
 		l.plan.Group("a").Count = 4
