@@ -75,9 +75,12 @@ func (l *Ledger) judgeAnswers(passed []topology.Check) {
 		case a.isLockoutExpected:
 			a.unchecked = ""
 		case bound >= 0 && g.withoutResponse() > 0:
+			remedy := g.healthyCondition("") + " to that step"
+			if l.step.For > 0 { // a step cannot have both for and until
+				remedy = g.healthMetric() + ": 100% to that step's assert"
+			}
 			a.unchecked = l.describeUncoveredClients(&passed[bound], g, g.withoutResponse()) +
-				"they were not served; add " + g.healthyCondition("") +
-				" to that step, or assert a lower number for that group in a later step"
+				"they were not served; add " + remedy + ", or assert a lower number for that group in a later step"
 		}
 		l.answers[g.Spec.Name] = a
 	}
