@@ -15,13 +15,14 @@ import (
 // extends the step, which must not change what the other conditions say.
 type progress struct {
 	dueRequests int
-	isStarting  bool // its rate or parallel still held clients back
+	isStarting  bool // its rate or parallel still held clients back, and none of the others was kept out
 }
 
 // EndWait records the progress of the groups when the step's "until" or "for" has ended.
 func (l *Ledger) EndWait() {
 	for _, g := range l.Groups() {
-		l.progress[g.Spec.Name] = progress{dueRequests: g.dueRequests(), isStarting: g.NotDue > 0}
+		isStarting := g.NotDue > 0 && g.overdue() == 0
+		l.progress[g.Spec.Name] = progress{dueRequests: g.dueRequests(), isStarting: isStarting}
 	}
 }
 
@@ -60,8 +61,8 @@ func (all Groups) expectsHarm(c *topology.Check, g *Group) bool {
 	return c.Check(condition.Between(low, high, "")).Outcome == condition.Failed
 }
 
-// reachesWhileStarting reports whether a condition is on a number of served clients that was read before all clients
-// of the group had started.
+// reachesWhileStarting reports whether a condition is on a number of served clients that was read while the group
+// was starting.
 //
 // Example: until: {connected: 3} for six clients with rate: 2. It says nothing about the other three.
 func (g *Group) reachesWhileStarting(c *topology.Check) bool {

@@ -123,8 +123,8 @@ func TestAWaitForEvidenceDoesNotMakeALooseBoundExpectALockout(t *testing.T) {
 	}
 }
 
-func TestACountOfClientsFromBeforeAllHadStartedExpectsNoLockout(t *testing.T) {
-	for notDue, isExpected := range map[int]bool{0: true, 3: false} {
+func TestACountOfClientsExpectsNoLockoutIfTheOthersHaveNotStarted(t *testing.T) {
+	for notDue, isExpected := range map[int]bool{0: true, 2: true, 3: false} {
 		l := ledgerAfter(t, producer, "{until: {connected: 1}}", "s")
 		l.plan.Group("a").Count = 4
 		l.Begin(&l.plan.Steps[1])
