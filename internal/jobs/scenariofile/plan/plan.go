@@ -129,6 +129,7 @@ func (p *Plan) planSteps() {
 		s.FollowsAwaitedEnd = i > 0 && p.Steps[i-1].awaitsNodes()
 		state = stateAfter(s, p.File.Scenario.Clients)
 		s.After = state
+		s.Step = p.withTrafficBounds(s)
 		if s.Action != topology.ActionNone && !s.Does.Connects && !s.Does.Disconnects {
 			p.changes = append(p.changes, s)
 		}
