@@ -239,8 +239,12 @@ func (m *member) addStateToTally(tally *Tally, now time.Time) {
 		tally.NotDue++
 	default:
 		tally.Waiting++
-		if m.cohort.behaviour().completesSetup() {
-			tally.Pending[AdmissionLatency] = append(tally.Pending[AdmissionLatency], now.Sub(m.waitingSince))
+		wait := now.Sub(m.waitingSince)
+		switch {
+		case m.cohort.behaviour().completesSetup():
+			tally.Pending[AdmissionLatency] = append(tally.Pending[AdmissionLatency], wait)
+		case m.client == nil || m.client.record().Outcome == Opening:
+			tally.Health.Waits = append(tally.Health.Waits, wait)
 		}
 	}
 }

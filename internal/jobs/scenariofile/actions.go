@@ -88,10 +88,12 @@ func each(names []string, do func(string) error) error {
 
 func (r *run) disconnect(_ context.Context, s *plan.Step) error {
 	r.vanished = r.vanished || fleet.How(s.How) == fleet.Vanish
+	defer r.ledger.NoteDisconnect()
 	return each(s.Names, func(name string) error { return r.population.Disconnect(name, fleet.How(s.How)) })
 }
 
 func (r *run) setLinks(ctx context.Context, s *plan.Step) error {
+	r.inspected = time.Time{} // the next reading needs the new settings
 	return each(s.Names, func(name string) error {
 		subnet, err := r.live.Subnet(name)
 		if err == nil {

@@ -174,7 +174,7 @@ func (r *run) overshootHints() []string {
 	var lines []string
 	for _, u := range r.unmetChecks() {
 		if u.Overshot() {
-			lines = append(lines, fmt.Sprintf(`until can miss an exact count: if more is acceptable, write %s: ">= %.0f"`,
+			lines = append(lines, fmt.Sprintf(`until needs an exact count to last: if more is acceptable, write %s: ">= %.0f"`,
 				u.Result.Metric, u.Condition.Value))
 		}
 	}

@@ -117,9 +117,6 @@ func (r *run) separatesNodes(cut netlab.Cut) bool {
 	return r.lab.NodeNamed(cut.A) != nil && r.lab.NodeNamed(cut.B) != nil
 }
 
-// heavyLoss is the least packet loss, in percent, that counts as a fault. TCP hides less.
-const heavyLoss = 20
-
 // linkFindings names the settings with which a link has dropped packets.
 func (r *run) linkFindings(l *netlab.LinkStatus) []verdict.Finding {
 	var found []verdict.Finding
@@ -134,7 +131,7 @@ func (r *run) linkFindings(l *netlab.LinkStatus) []verdict.Finding {
 		f.IsWeak = isWeak
 		found = append(found, f)
 	}
-	if l.LossPercent >= heavyLoss && l.In.Lost+l.Out.Lost > 0 {
+	if l.LossPercent >= verdict.HeavyLoss && l.In.Lost+l.Out.Lost > 0 {
 		add(fmt.Sprintf("loses packets: loss %g%%", l.LossPercent), false,
 			func(c topology.LinkChange) bool { return c.LossPercent != nil })
 	}
@@ -257,7 +254,7 @@ func (r *run) membershipFindings() []verdict.Finding {
 // onlySlowsLinks reports whether a step changes links, but sets no heavy loss on those of a group.
 func onlySlowsLinks(s *plan.Step, c *topology.Clients) bool {
 	for subnet, change := range s.Links {
-		isHeavy := change.LossPercent != nil && *change.LossPercent >= heavyLoss
+		isHeavy := change.LossPercent != nil && *change.LossPercent >= verdict.HeavyLoss
 		if isHeavy && plan.IsFrom(c, subnet) {
 			return false
 		}

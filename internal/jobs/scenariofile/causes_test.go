@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/program"
@@ -40,7 +41,7 @@ func runInLastStep(t *testing.T, head string, steps ...string) *run {
 	r.ledger.Begin(r.planned)
 	for i := range lab.Scenario.Clients {
 		counts := map[fleet.Counter]int{fleet.CountAttempts: 99, fleet.CountRefused: 2, fleet.CountDropped: 2}
-		r.ledger.Add(verdict.Tallies{lab.Scenario.Clients[i].Name: {Started: true, Waiting: 2, Throttled: 1, Counts: counts}})
+		r.ledger.Add(verdict.Tallies{lab.Scenario.Clients[i].Name: {Started: true, Waiting: 2, Throttled: 1, Counts: counts}}, time.Now())
 	}
 	return r
 }
@@ -171,7 +172,7 @@ func TestLightLossIsNoFinding(t *testing.T) {
 
 func TestOnlyAByteRateThatIsExceededRulesOutALackOfCPUTime(t *testing.T) {
 	r := runInLastStep(t, oneBroker+natGroup, connectGroup)
-	r.ledger.Add(verdict.Tallies{"a": {Started: true, Counts: map[fleet.Counter]int{fleet.CountTimeouts: 1}}})
+	r.ledger.Add(verdict.Tallies{"a": {Started: true, Counts: map[fleet.Counter]int{fleet.CountTimeouts: 1}}}, time.Now())
 	for use, want := range map[quotaUse]bool{
 		{quota: plan.Quota{Name: "producer_byte_rate"}, isKnown: true}: true,
 		{quota: plan.Quota{Name: "consumer_byte_rate"}}:                false,

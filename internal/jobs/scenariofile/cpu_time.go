@@ -87,7 +87,6 @@ func (r *run) excuseLateness(
 		}
 		conditions = nil // they were not checked, but an earlier node of the step may have ended badly
 	}
-	r.noteLinks()
 	groups := r.groups()
 	first := len(r.step.Checks) - len(conditions) // the checks of a program's ending come before them
 	for i := range r.step.Checks {
@@ -111,7 +110,6 @@ func (r *run) excuseLateness(
 // other causes only if there is such a result, because that takes time.
 func (r *run) doubtPasses(s *plan.Step, wait verdict.CPUWait, shortage *machine.Shortage, lookForCauses func() causes) {
 	wait.EndedByUntil = len(s.Until) > 0 && s.For == 0
-	r.noteLinks()
 	groups := r.groups()
 	conditions := slices.Concat(s.Until, s.Assert)
 	checks := r.step.Checks[len(r.step.Checks)-len(conditions):] // the checks of a program's ending come before them
@@ -135,15 +133,6 @@ func (r *run) hasUnplannedFencing(s *plan.Step) bool {
 	// The busiest broker is the likeliest to be fenced, and also to give no counts.
 	mayBeUnseen := len(r.closes.unread) > 0 && r.groups().LostConnections() > 0
 	return (r.closes.counts[fencedReason] > 0 || mayBeUnseen) && !r.plan.MayFence(r.plan.Steps[:s.Number])
-}
-
-// noteLinks tells the ledger the current settings of the links.
-func (r *run) noteLinks() {
-	links := map[string]topology.Link{}
-	for i := range r.Result.Links {
-		links[r.Result.Links[i].Subnet] = r.Result.Links[i].Link
-	}
-	r.ledger.NoteLinks(links)
 }
 
 // shortageNote names a shortage that is why a step is inconclusive.

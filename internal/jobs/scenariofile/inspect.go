@@ -22,6 +22,7 @@ func (r *run) inspect(ctx context.Context) error {
 		return fmt.Errorf("the lab is %s %s", status.State, status.Error)
 	}
 	r.Result.Links = status.Links
+	r.noteLinks()
 	if err := checkLinks(status.Links); err != nil {
 		return err
 	}
@@ -41,6 +42,15 @@ func (r *run) inspect(ctx context.Context) error {
 		}
 	}
 	return r.checkPrograms()
+}
+
+// noteLinks tells the ledger the current settings of the links.
+func (r *run) noteLinks() {
+	links := map[string]topology.Link{}
+	for i := range r.Result.Links {
+		links[r.Result.Links[i].Subnet] = r.Result.Links[i].Link
+	}
+	r.ledger.NoteLinks(links)
 }
 
 func checkLinks(links []netlab.LinkStatus) error {

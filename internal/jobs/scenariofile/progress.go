@@ -43,6 +43,9 @@ func (p *waitProgress) describe(
 		p.readings = nil
 	}
 	c := &checks[i]
+	if c.HoldsForNow {
+		return fmt.Sprintf("%s is %s, waiting for %s, %s", c.Metric, c.Observed, c.Awaits, clock)
+	}
 	if c.Value != nil {
 		p.add(progressReading{elapsed, *c.Value})
 		clock = cmp.Or(p.forecast(&conditions[i].Condition), clock)

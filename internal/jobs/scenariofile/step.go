@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/base/wait"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
@@ -22,13 +21,16 @@ const (
 )
 
 func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
+	r.step = &StepResult{Number: s.Number, Name: s.Name, Line: s.At.Line, Change: s.Change(), Checks: []verdict.CheckResult{}}
+	err := r.awaitBeforeDisconnect(ctx, s)
 	began := time.Now()
 	r.planned = s
-	r.step = &StepResult{Number: s.Number, Name: s.Name, Line: s.At.Line, Change: s.Change(), Checks: []verdict.CheckResult{}}
 	r.markStart(began)
 	r.progress(s.Name)
 	r.resetCPU(ctx)
-	err := r.perform(ctx, s, r.ledger.Begin(s))
+	if before := r.ledger.Begin(s); err == nil {
+		err = r.perform(ctx, s, before)
+	}
 	r.step.Seconds = time.Since(began).Seconds()
 	cpuWait, cpuShortage := r.measureCPU(ctx)
 	r.ledger.NoteCPUWait(cpuWait)
@@ -141,14 +143,11 @@ func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) 
 		return err
 	}
 	r.ledger.EndWait()
-	limit := r.evidenceTimeout(s)
-	if verdict.WorstOf(until) != verdict.Passed {
-		limit = settleTime
-		if !isUndecidable(until) {
-			r.step.Notes = append(r.step.Notes, fmt.Sprintf("until timed out after %v", s.Timeout))
-		}
+	untilHolds := verdict.WorstOf(until) == verdict.Passed
+	if !untilHolds && !isUndecidable(until) {
+		r.step.Notes = append(r.step.Notes, fmt.Sprintf("until timed out after %v", s.Timeout))
 	}
-	asserted, err := r.assert(ctx, s.Assert, limit)
+	asserted, err := r.assert(ctx, s, untilHolds)
 	if err == nil {
 		err = r.inspect(ctx)
 	}
@@ -162,100 +161,6 @@ func (r *run) perform(ctx context.Context, s *plan.Step, before verdict.Groups) 
 		r.step.Checks = append(append(r.step.Checks, until...), asserted...)
 	}
 	return err
-}
-
-// await waits for the step's time or conditions, and returns the conditions as they were last.
-func (r *run) await(ctx context.Context, s *plan.Step) ([]verdict.CheckResult, error) {
-	limit, began := s.For, time.Now()
-	if len(s.Until) > 0 {
-		limit = s.Timeout
-	}
-	waiting := waitProgress{limit: limit}
-	var checks []verdict.CheckResult
-	_, err := wait.PollAt(ctx, r.pollPause(), limit, func() (bool, error) {
-		if err := r.refresh(ctx); err != nil {
-			return false, err
-		}
-		checks = r.evaluate(ctx, "until", s.Until)
-		r.progress(waiting.describe(s.Until, checks, time.Since(began)))
-		return len(checks) > 0 && verdict.WorstOf(checks) == verdict.Passed || isUndecidable(checks), nil
-	})
-	if time.Since(began) >= s.Timeout {
-		r.stopWaiting(ctx, s.Until, checks)
-	}
-	return checks, err
-}
-
-// stopWaiting judges the conditions that still wait for the first response to some clients on what has arrived.
-func (r *run) stopWaiting(ctx context.Context, conditions []topology.Check, checks []verdict.CheckResult) {
-	for i := range checks {
-		if c := &checks[i]; c.AwaitsClients {
-			r.ledger.StopWaiting(&conditions[i])
-			*c = r.check(ctx, c.Kind, &conditions[i], r.groups())
-		}
-	}
-}
-
-// pollPause returns the pause between two readings of the clients. A reading visits every client, so the pause grows
-// with their number, as that between two samples does.
-func (r *run) pollPause() time.Duration { return r.sampler.every / 2 }
-
-// evidenceTimeout returns how long a step's "assert" conditions may wait for their evidence.
-func (r *run) evidenceTimeout(s *plan.Step) time.Duration {
-	limit := max(s.Timeout, settleTime)
-	for _, g := range r.groups() {
-		if g.Spec.App != nil { // working may have to wait for the next record
-			limit = max(limit, g.Round+settleTime)
-		}
-	}
-	return limit
-}
-
-// isUndecidable reports whether waiting for the conditions is useless: at least one cannot be measured in this step,
-// and all others have passed or hold without evidence. Any other condition could still fail the step at its timeout.
-func isUndecidable(checks []verdict.CheckResult) bool {
-	hasFinal := false
-	for i := range checks {
-		c := &checks[i]
-		mayChange := !c.Final && !c.NoEvidence && c.Outcome != verdict.Passed
-		if mayChange {
-			return false
-		}
-		hasFinal = hasFinal || c.Final
-	}
-	return hasFinal
-}
-
-// assert checks conditions against the step as it has ended. One whose evidence is on its way waits for it, up to limit.
-func (r *run) assert(ctx context.Context, conditions []topology.Check, limit time.Duration) ([]verdict.CheckResult, error) {
-	checks, began := r.evaluate(ctx, "assert", conditions), time.Now()
-	again := make([]bool, len(checks))
-	long := slices.ContainsFunc(checks, func(c verdict.CheckResult) bool { return c.Wait > settleTime && !c.AwaitsClients })
-	for i := range checks { // a counter that is 0 must stay so during a long wait, which no other step covers
-		isZero := checks[i].Value != nil && *checks[i].Value == 0
-		again[i] = long && conditions[i].Metric.Counter && checks[i].Outcome != verdict.Failed && isZero
-	}
-	if !slices.ContainsFunc(checks, func(c verdict.CheckResult) bool { return c.Wait > 0 }) {
-		return checks, nil
-	}
-	_, err := wait.PollAt(ctx, r.pollPause(), limit, func() (bool, error) {
-		if err := r.refresh(ctx); err != nil {
-			return false, err
-		}
-		done := true
-		for i := range checks {
-			if c := &checks[i]; c.Wait > 0 || again[i] {
-				*c = r.evaluate(ctx, "assert", conditions[i:i+1])[0]
-				if c.Wait > time.Since(began) {
-					done = false
-					r.progress(c.Metric + " is undecided: " + c.Note)
-				}
-			}
-		}
-		return done, nil
-	})
-	r.stopWaiting(ctx, conditions, checks)
-	return checks, err
 }
 
 // heldBefore returns the until of a connect step if it holds before the new clients have done anything, and otherwise nil. Such a
@@ -305,8 +210,9 @@ func (r *run) check(ctx context.Context, kind string, c *topology.Check, clients
 
 // take adds what the clients have seen since the last call to the step.
 func (r *run) take() error {
+	readAt := time.Now()
 	later, err := r.population.Take()
-	r.ledger.Add(later)
+	r.ledger.Add(later, readAt)
 	r.sampleClients(later, false)
 	return err
 }

@@ -27,9 +27,13 @@ func (r *run) finish(ctx context.Context) (verdict.Outcome, string) {
 	return verdict.Inconclusive, strings.Join(append([]string{heading}, r.Result.Unchecked...), "\nnot checked: ")
 }
 
-// awaitEvidence watches the clients for a moment after the last step, which may have ended as soon as the clients were
-// connected, before each client had a response.
+// awaitEvidence watches the clients after the last step, which may have ended while some were in flight, or before each
+// had shown that it is unharmed by a change.
 func (r *run) awaitEvidence(ctx context.Context) error {
+	if _, err := r.awaitFlight(ctx, nil, r.watcher.Progress); err != nil {
+		return err
+	}
+	r.ledger.Recheck()
 	limit := min(r.ledger.RecoveryTimeout(), max(r.planned.Timeout, settleTime))
 	if limit == 0 {
 		return nil
@@ -44,14 +48,10 @@ func (r *run) awaitEvidence(ctx context.Context) error {
 	return err
 }
 
-// countStarted records how many clients have started by the end of a step. A later step may disconnect them.
-func (r *run) countStarted() {
-	for name, t := range r.ledger.Tallies {
-		started := t.Connected + t.Waiting + t.GaveUp
-		if c := r.plan.Group(name); c.App != nil {
-			started = c.Count - t.NotDue
-		}
-		r.started[name] = max(r.started[name], started)
+// countStarted records how many clients of the selected groups have started. A later step may disconnect them.
+func (r *run) countStarted(isSelected func(*verdict.Group) bool) {
+	for _, g := range r.groups().Where(isSelected) {
+		r.started[g.Spec.Name] = max(r.started[g.Spec.Name], g.StartedClients())
 	}
 }
 

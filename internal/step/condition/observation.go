@@ -28,7 +28,6 @@ type Gap struct {
 	Wait      time.Duration // how long the evidence may still take; 0 if none is expected
 	Model     string        // the client group whose model causes the gap, if the real library would leave none
 	Final     bool          // the model's gap stays for the rest of the step
-	OfClients bool          // the gap is the first responses of single clients, for which only its own condition waits
 }
 
 // Exactly is a value that was measured by source.

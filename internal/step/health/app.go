@@ -163,6 +163,16 @@ func (a *App) hasResultsSince(since Instant) bool {
 	return true
 }
 
+// hasFailedSince reports whether the latest operation of a lane began after a time, and has failed.
+func (a *App) hasFailedSince(since Instant) bool {
+	for _, l := range a.lanes() {
+		if l.shows(since) == notWorking {
+			return true
+		}
+	}
+	return false
+}
+
 // operation describes a lane's request.
 func (a *App) operation(partition int, broker string, wait time.Duration) Operation {
 	o := Operation{Request: "Produce", Partition: partition, Broker: broker, Wait: wait}

@@ -213,6 +213,9 @@ func (g *Group) Take(now Instant) *Report {
 func (g *Group) noteBroken(now Instant, a *App) {
 	operation, lastSuccess := a.noteOutage(now)
 	r := &g.report
+	if !a.hasFailedSince(g.workSince) {
+		r.Waits = append(r.Waits, operation.Wait)
+	}
 	if a.isIdleMember() {
 		r.Waiting = append(r.Waiting, operation.Wait)
 	}

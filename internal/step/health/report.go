@@ -39,8 +39,11 @@ type Details struct {
 	// they are not connected or do not work.
 	Unanswered, Unserved int
 	// Connecting is how many of the Unserved wait for a connection that is not overdue yet. An application in that
-	// state counts as Unanswered instead.
+	// state counts as Unanswered instead. It assumes a link without delay.
 	Connecting int
+	// Waits has how long each application has waited that is late without an error, and each stalling client that is
+	// still setting up its connection. The waits of other clients are their pending admission latencies.
+	Waits []time.Duration
 	// Unused is how many producers have no connection to a broker only because their first record is not due yet.
 	Unused int
 	// Failing is how many clients without an application had an error in their latest response that no library would
@@ -98,6 +101,7 @@ func (d *Details) Extend(later *Details) {
 	d.Unanswered = later.Unanswered
 	d.Unserved = later.Unserved
 	d.Connecting = later.Connecting
+	d.Waits = later.Waits
 	d.Unused = later.Unused
 	d.Failing = later.Failing
 	d.Postponed = later.Postponed
@@ -116,6 +120,7 @@ func (d *Details) Add(other *Details) {
 	d.Unanswered += other.Unanswered
 	d.Unserved += other.Unserved
 	d.Connecting += other.Connecting
+	d.Waits = append(d.Waits, other.Waits...)
 	d.Unused += other.Unused
 	d.Failing += other.Failing
 	d.Postponed += other.Postponed

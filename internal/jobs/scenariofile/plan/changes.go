@@ -127,12 +127,34 @@ func (p *Plan) losesBootstrap(s *Step, c *topology.Clients) bool {
 // other brokers. They then go on working until they start again.
 func (p *Plan) LacksBootstrap(s *State, c *topology.Clients) bool {
 	bootstrap := bootstrapNodes(c)
-	isReachable := func(name string) bool {
-		isCut := slices.ContainsFunc(s.cuts, func(cut *Step) bool { return cut.IsAbout(name) && cut.Disturbs(c, p.File) })
-		return !isCut && !s.Node(name).Stopped && !s.Node(name).Paused
-	}
+	isReachable := p.reachableBy(s, c)
 	isOtherBroker := func(name string) bool { return !slices.Contains(bootstrap, name) }
 	return c.App != nil && !slices.ContainsFunc(bootstrap, isReachable) && slices.ContainsFunc(p.BrokersOf(c), isOtherBroker)
+}
+
+// reachableBy returns a function that reports whether a node runs, and no cut lies between it and a group's clients.
+func (p *Plan) reachableBy(s *State, c *topology.Clients) func(node string) bool {
+	return func(node string) bool {
+		isCut := slices.ContainsFunc(s.cuts, func(cut *Step) bool { return cut.IsAbout(node) && cut.Disturbs(c, p.File) })
+		return !isCut && !s.Node(node).Stopped && !s.Node(node).Paused
+	}
+}
+
+// IsCutOff reports whether a group's clients can reach none of their targets, or none of their brokers.
+func (p *Plan) IsCutOff(s *State, c *topology.Clients) bool {
+	isReachable := p.reachableBy(s, c)
+	return !slices.ContainsFunc(bootstrapNodes(c), isReachable) || !slices.ContainsFunc(p.BrokersOf(c), isReachable)
+}
+
+// HasOutage reports whether a node that a group depends on is stopped, paused or cut off.
+func (p *Plan) HasOutage(s *State, c *topology.Clients) bool {
+	isReachable := p.reachableBy(s, c)
+	for i := range p.File.Nodes {
+		if name := p.File.Nodes[i].Name; !isReachable(name) && p.DependsOn(c, name) {
+			return true
+		}
+	}
+	return false
 }
 
 // IsFrom reports whether some of a group's clients are in a subnet.

@@ -5,9 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // This file has the rule that an upper bound on denied or errors needs a response to each client, because a broker may
@@ -19,39 +17,12 @@ type answers struct {
 	// unchecked describes the clients without which a bound has passed, or is "".
 	unchecked string
 	isNotDue  bool // a bound has stopped waiting for them, and no later one waits again
-	// hasTimedOut is set once a bound has waited for a step's timeout. Connecting clients then count as kept out.
-	hasTimedOut bool
 	// isLockoutExpected is set once a condition has expected that clients are kept out. They need no response.
 	isLockoutExpected bool
 }
 
 // withoutResponse returns how many of the group's clients have had no response.
 func (g *Group) withoutResponse() int { return g.Health.Unanswered + g.Health.Unserved }
-
-// awaited returns how many of those clients a bound waits for: all but the ones that are kept out.
-func (g *Group) awaited() int {
-	switch {
-	case g.answers.complete, g.answers.isNotDue:
-		return 0
-	case g.answers.hasTimedOut:
-		return g.Health.Unanswered
-	}
-	return g.Health.Unanswered + g.Health.Connecting
-}
-
-// clientsAreUnanswered returns a gap with no upper bound for the metrics errors and denied, if clients of the group
-// still expect their first response.
-//
-// Example: {connect: a, until: {connected: 100%}, assert: {denied: 0}}. Only two of 30 clients have sent a record.
-func clientsAreUnanswered(q *evaluation, g *Group) *condition.Gap {
-	if !q.counts(fleet.CountErrors, fleet.CountDenied) || g.awaited() == 0 {
-		return nil
-	}
-	gap := q.mayBeHigher(max(g.timeout, condition.Overdue), "%d of %d clients of group %s have had no response yet",
-		g.awaited(), g.Spec.Count, g.Spec.Name)
-	gap.OfClients = true
-	return gap
-}
 
 // noteAnswers records a group whose clients have all had a response.
 func (l *Ledger) noteAnswers(g *Group) {
@@ -101,19 +72,21 @@ func (l *Ledger) forgetAnswers() {
 // StopWaiting records that a condition has waited for the step's timeout. The clients that may not have been due in
 // that time are unchecked until they get a response, and no later condition waits for them.
 func (l *Ledger) StopWaiting(c *topology.Check) {
+	if !slices.Contains(denials.boundedBy(), c.Metric.Name) {
+		return
+	}
 	waitKey := "for"
 	if len(l.step.Until) > 0 {
 		waitKey = "timeout"
 	}
 	for _, g := range l.Groups().coveredBy(c) {
-		g.answers.hasTimedOut = true
 		mayNotBeDue := g.NotDue > 0 || g.Round+SettleTime > g.timeout
-		if n := g.awaited(); mayNotBeDue && n > 0 {
+		if n := g.flight.later; mayNotBeDue && n > 0 {
 			g.answers.isNotDue = true
 			g.answers.unchecked = l.describeUncoveredClients(c, g, n) +
 				fmt.Sprintf("their first request was not due within %v; shorten every, or give the step a longer %s", g.timeout, waitKey)
+			l.answers[g.Spec.Name] = g.answers
 		}
-		l.answers[g.Spec.Name] = g.answers
 	}
 }
 

@@ -194,17 +194,15 @@ func (l *Ledger) forgetTried(passed []topology.Check) {
 }
 
 // RecoveryTimeout returns how long the running groups may need to show that they are unharmed. Only groups with an
-// untried change or an unanswered client that a passed condition has already covered count, and groups whose clients
-// are still connecting. Without such a group, it returns 0.
+// untried change or an unanswered client that a passed condition has already covered count. Without such a group, it
+// returns 0.
 func (l *Ledger) RecoveryTimeout() (wait time.Duration) {
-	if slices.ContainsFunc(l.Groups(), (*Group).awaitsService) {
-		wait = condition.Overdue
-	}
 	for group := range l.histories {
 		isChecked := slices.ContainsFunc(l.untried[group], func(c *untriedChange) bool { return c.checked })
 		isConnecting := l.answers[group].unchecked != "" && !l.answers[group].isNotDue
 		if (isChecked || isConnecting) && l.step.After.Group(group).Running {
-			wait = max(wait, l.plan.Round(l.plan.Group(group))+SettleTime)
+			c := l.plan.Group(group)
+			wait = max(wait, l.plan.Round(c)+l.allowance(c))
 		}
 	}
 	return wait

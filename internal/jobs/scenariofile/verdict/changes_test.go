@@ -194,7 +194,7 @@ func TestAGroupWithoutAnOlderConnectionHasMetAChange(t *testing.T) {
 		l := ledgerAfter(t, c.group, c.steps, c.letters)
 		period := periodOf('s')
 		period.Health.NoteAttempt(time.Now().Add(time.Millisecond - c.age))
-		l.Add(Tallies{"a": period})
+		l.Add(Tallies{"a": period}, time.Now())
 		if got := l.untried["a"][0].isMet(); got != c.isMet {
 			t.Errorf("%+v: isMet = %t", c, got)
 		}

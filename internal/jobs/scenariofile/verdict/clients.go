@@ -172,14 +172,14 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	if models, why := covered.unmodelled(m.Name); why != "" {
 		return unmeasurable(kind, c, why, models)
 	}
-	q := evaluation{Check: c, observed: &o, isUntil: until, groups: measured, total: t}
+	q := evaluation{Check: c, observed: &o, isUntil: until, groups: measured, all: all, total: t}
 	o.Gaps = q.gaps()
 	result := Judge(kind, c, q.percentIfShare(o))
 	if result.Outcome == Inconclusive {
 		result.Models, result.Final = q.undecidedModels(q.percentIfShare(o))
 		result.Final = result.Final || q.outlastsTimeout()
 	}
-	return result
+	return q.openIfInFlight(result)
 }
 
 // unmeasurable returns the result of a condition that no wait can decide. models names the groups whose real libraries

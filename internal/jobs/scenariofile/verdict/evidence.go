@@ -25,6 +25,7 @@ type evaluation struct {
 	observed *condition.Observation
 	isUntil  bool
 	groups   Groups
+	all      Groups       // also those that the condition does not cover
 	total    *fleet.Tally // the sum of the groups' tallies
 }
 
@@ -62,7 +63,7 @@ func (q *evaluation) gaps() []condition.Gap {
 	ofEachGroup := []func(*evaluation, *Group) *condition.Gap{
 		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled,
 		quotaIsUntried, modelMayNotKeepUp, aLeaderIsUntried, recordsStillWait, aDelayMayBeUnseen, isHiddenByOthers, libraryMayHaveMoreErrors,
-		membersLackHeartbeats, responsesPredateTheChange, clientsAreUnanswered, aBrokerIsUntried,
+		membersLackHeartbeats, responsesPredateTheChange, aBrokerIsUntried,
 	}
 	ofAllGroups := []func(*evaluation) *condition.Gap{
 		neverConnected, applicationsAreUndecided, clientsAreNotDue, shareHasClientsNotDue, gotNoResponse, allGaveUp,
@@ -126,17 +127,17 @@ func (q *evaluation) untilAllHaveStarted(g *Group) *condition.Gap {
 //
 // Example: {connect: apps, for: 1s, assert: {broker3.kernel.served.max: "<= 5"}}, while apps still fills broker1.
 func (all Groups) CheckNodes(kind string, c *topology.Check, o condition.Observation) CheckResult {
-	boundsABroker := c.Metric.Prefix != condition.SubnetPrefix && c.Metric.Name != plan.MismatchesMetric
-	if !o.Measured || !boundsABroker {
+	if !o.Measured || c.Metric.Name == plan.MismatchesMetric {
 		return Judge(kind, c, o)
 	}
-	q := evaluation{Check: c, observed: &o}
+	counted := all.Where(func(g *Group) bool { return g.isCountedBy(c) })
+	q := evaluation{Check: c, observed: &o, isUntil: kind == "until", groups: counted}
 	for _, g := range all {
-		if gap := q.untilAllHaveStarted(g); gap != nil {
+		if gap := q.untilAllHaveStarted(g); gap != nil && c.Metric.Prefix != condition.SubnetPrefix {
 			o.Gaps = append(o.Gaps, *gap)
 		}
 	}
-	return Judge(kind, c, o)
+	return q.openIfInFlight(Judge(kind, c, o))
 }
 
 const noNewConnection = "no client of group %s has connected since the change: connect it again, or check dropped for its open connections"

@@ -3,6 +3,7 @@ package verdict
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -15,13 +16,14 @@ import (
 // extends the step, which must not change what the other conditions say.
 type progress struct {
 	dueRequests int
-	isStarting  bool // its rate or parallel still held clients back, and none of the others was kept out
+	isStarting  bool // its rate still held clients back, and none of the others was kept out
 }
 
 // EndWait records the progress of the groups when the step's "until" or "for" has ended.
 func (l *Ledger) EndWait() {
+	l.waitEnd = time.Now()
 	for _, g := range l.Groups() {
-		isStarting := g.NotDue > 0 && g.overdue() == 0
+		isStarting := g.IsRamping() && g.overdue() == 0
 		l.progress[g.Spec.Name] = progress{dueRequests: g.dueRequests(), isStarting: isStarting}
 	}
 }
@@ -88,7 +90,7 @@ func (g *Group) dueRequests() int {
 
 // leastIfServed returns how many records or responses a group would have had at least in the step, without harm.
 func (all Groups) leastIfServed(m *condition.Metric, g *Group) int {
-	readsRecords := m.Name == string(fleet.CountRecords) && fleet.Behaviour(g.Spec.Behaviour) == fleet.Consume
+	readsRecords := m.Name == string(fleet.CountRecords) && g.behaves(fleet.Consume)
 	if !readsRecords {
 		oneIfDue := min(g.dueRequests(), 1)
 		if g.endsStepByTraffic() {
@@ -96,10 +98,7 @@ func (all Groups) leastIfServed(m *condition.Metric, g *Group) int {
 		}
 		return max(g.progress.dueRequests, oneIfDue)
 	}
-	isFeeder := func(other *Group) bool {
-		return fleet.Behaviour(other.Spec.Behaviour) == fleet.Produce && other.Spec.Topic == g.Spec.Topic && !other.stopped
-	}
-	if slices.ContainsFunc(all, isFeeder) {
+	if slices.ContainsFunc(all, func(other *Group) bool { return other.feeds(g) }) {
 		return 1
 	}
 	return 0

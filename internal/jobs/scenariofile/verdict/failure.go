@@ -56,16 +56,15 @@ type Unmet struct {
 	Result    *CheckResult
 }
 
-// Overshot reports whether "until" has waited for an exact count that the counter has gone past. A counter can skip a
-// value between two readings.
+// Overshot reports whether "until" has waited for an exact count that the metric has gone past. A count can skip a
+// value between two readings, and one that clients in flight may still raise does not end the wait.
 func (u Unmet) Overshot() bool {
 	c := u.Condition
 	if c == nil || u.Result.Kind != "until" || u.Result.Value == nil {
 		return false
 	}
-	isCount := c.Metric.Counter && c.Metric.Unit != condition.Share
-	awaitsExactValue := c.Op == condition.Equal && c.Value > 0
-	return isCount && awaitsExactValue && *u.Result.Value > c.Value
+	awaitsExactCount := c.Metric.Unit == condition.Count && c.Op == condition.Equal && c.Value > 0
+	return awaitsExactCount && *u.Result.Value > c.Value
 }
 
 // ExpectsDenials reports whether a condition has failed, and could have held if more requests had been denied.

@@ -3,6 +3,7 @@ package verdict
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -15,7 +16,7 @@ func failureOf(t *testing.T, text string) *Failure {
 	p := planSteps(t, producer, "{for: 1s, assert: {"+text+"}}")
 	l := NewLedger(p)
 	l.Begin(&p.Steps[1])
-	l.Add(Tallies{"a": served(), "other": served()})
+	l.Add(Tallies{"a": served(), "other": served()}, time.Now())
 	check := &p.Steps[1].Assert[0]
 	result := Judge("assert", check, condition.Exactly(5, ""))
 	if result.Outcome != Failed {
@@ -169,7 +170,7 @@ func TestOnlyAnExactCountThatUntilWaitsForCanBeOvershot(t *testing.T) {
 		{"until", "records <= 20", false},
 		{"until", "errors = 0", false},
 		{"until", "errors = 20%", false},
-		{"until", "connected = 20", false},
+		{"until", "connected = 20", true},
 		{"assert", "records = 20", false},
 	} {
 		u := Unmet{Condition: parseCheck(t, c.condition), Result: &CheckResult{Kind: c.kind, Value: new(30.0)}}

@@ -37,6 +37,12 @@ type Group struct {
 	answers  answers
 	progress progress
 
+	flight   flight
+	readAt   time.Time // when the tally was read
+	isTimed  bool      // see [Ledger.isTimed]
+	isHeldUp bool      // see [Ledger.isHeldUp]
+	brokers  []string  // that its clients in flight may connect to
+
 	lastChange  time.Time // when a step last changed the lab
 	hasNewQuota bool      // it has not run for a whole window of a new quota yet
 	exceedsRate bool      // the run has made more attempts than a connection rate of these applications admits without delay
@@ -74,6 +80,22 @@ func (g *Group) running() int {
 		return g.Connected + g.Waiting
 	}
 	return g.Spec.Count - g.NotDue
+}
+
+// StartedClients returns how many clients of a running group have started, or are queued behind overdue ones whose fate
+// they would share.
+func (g *Group) StartedClients() int {
+	if g.Spec.App != nil {
+		return g.Spec.Count - g.NotDue
+	}
+	return g.Connected + g.Waiting + g.GaveUp + g.flight.stuck
+}
+
+func (g *Group) behaves(b fleet.Behaviour) bool { return fleet.Behaviour(g.Spec.Behaviour) == b }
+
+// feeds reports whether the group is running, and produces to the topic of some consumers.
+func (g *Group) feeds(consumers *Group) bool {
+	return g.behaves(fleet.Produce) && g.Spec.Topic == consumers.Spec.Topic && !g.stopped
 }
 
 // stalls reports whether the group's clients never complete the setup of a connection, on purpose.

@@ -49,9 +49,6 @@ func periodOf(letter rune) *fleet.Tally {
 	case 'k', 'w':
 		t.Connected, t.Working, t.Waiting, t.Health.Unserved = 0, 0, 1, 1
 		t.Counts[fleet.CountRefused] = 1
-		if letter == 'w' {
-			t.Health.Connecting = 1
-		}
 		t.Pending[fleet.AdmissionLatency] = []time.Duration{map[rune]time.Duration{'k': time.Minute}[letter]}
 	case 'g':
 		t.Connected, t.Working, t.GaveUp, t.Counts[fleet.CountDropped] = 0, 0, 1, 1
@@ -73,7 +70,7 @@ func ledgerAfter(t *testing.T, group, steps, letters string) *Ledger {
 		if !s.Does.KeepsResponses {
 			l.MarkChange()
 		}
-		l.Add(Tallies{"a": periodOf(letter)})
+		l.Add(Tallies{"a": periodOf(letter)}, time.Now())
 		l.EndWait()
 		var results []CheckResult
 		checks := slices.Concat(s.Until, s.Assert)
@@ -146,7 +143,7 @@ func TestHarmIsUncheckedUnlessTheFileExpectsItsStretch(t *testing.T) {
 }
 
 func TestABoundOnErrorsNeedsAResponseToEachClientSinceTheLastChangeOfAccess(t *testing.T) {
-	const group = producer + ", " + scramLogin
+	const group = producer + ", every: 10m, " + scramLogin // so no first request is in flight
 	for _, c := range []struct {
 		steps, letters, condition string
 		awaits                    bool
@@ -157,7 +154,8 @@ func TestABoundOnErrorsNeedsAResponseToEachClientSinceTheLastChangeOfAccess(t *t
 		{"{for: 1s}", "su", "denied = 0", false},
 		{"{for: 1s}", "ww", "denied = 0", true},
 		{"{for: 1s}", "wk", "denied = 0", false},
-		{"{for: 1s}", "sw", "denied = 0", false},
+		{"{for: 1s}", "sw", "denied = 0", true},
+		{"{for: 1s}", "sk", "denied = 0", false},
 		{"{restart: b}", "su", "denied = 0", false},
 		{"{password: {alice: x}}", "su", "denied = 0", true},
 		{"{restart: b, with: {config: {super.users: 'User:alice'}}}", "su", "denied = 0", true},
@@ -166,7 +164,7 @@ func TestABoundOnErrorsNeedsAResponseToEachClientSinceTheLastChangeOfAccess(t *t
 		l.Tallies["a"].Counts[fleet.CountResponses] = 1 // of another client
 		l.Tallies["a"].Health.NoteResponse(time.Now())
 		got := l.Groups().Check("assert", parseCheck(t, c.condition))
-		if got.AwaitsClients != c.awaits || (got.Outcome == Passed) == c.awaits {
+		if (got.Awaits != "") != c.awaits || (got.Outcome == Passed) == c.awaits {
 			t.Errorf("%+v: check = %+v", c, got)
 		}
 	}
@@ -182,18 +180,22 @@ func TestOnlyClientsThatWereNotDueAreUncheckedAfterTheTimeout(t *testing.T) {
 		if unchecked := l.unansweredClients(); got.Outcome != want || (len(unchecked) == 1) != (want == Passed) {
 			t.Errorf("every %s: check = %+v, unchecked %q, want %s", every, got, unchecked, want)
 		}
-		l.Add(Tallies{"a": periodOf('s')})
+		l.Add(Tallies{"a": periodOf('s')}, time.Now())
 		if unchecked := l.unansweredClients(); len(unchecked) > 0 {
 			t.Errorf("every %s: after a response, unchecked = %q", every, unchecked)
 		}
 	}
 }
 
-func TestClientsThatAreStillConnectingAtTheTimeoutAreKeptOut(t *testing.T) {
+func TestClientsThatAreStillConnectingAtTheTimeoutLeaveABoundOpenUntilTheyAreKeptOut(t *testing.T) {
 	for until, unchecked := range map[string]int{"refused: '> 0'": 0, "attempts: '> 0'": 1} {
 		l := ledgerAfter(t, producer, "{until: {"+until+"}, timeout: 1s}", "ww")
 		check := parseCheck(t, "denied = 0")
 		l.StopWaiting(check)
+		if got := l.Groups().Check("assert", check); got.Outcome != Inconclusive {
+			t.Errorf("until %s: while connecting, check = %+v, want it inconclusive", until, got)
+		}
+		l.Add(Tallies{"a": periodOf('k')}, time.Now())
 		got := l.Groups().Check("assert", check)
 		l.judgeAnswers(append(l.step.Until, *check))
 		if lines := l.unansweredClients(); got.Outcome != Passed || len(lines) != unchecked {

@@ -26,6 +26,10 @@ type History struct {
 	service           service
 	exclusion         exclusion
 	ranFrom, ranUntil time.Time // its latest run, as far as it was observed
+
+	connectedAt  time.Time // the latest reading with a new connection
+	allStartedAt time.Time // the first reading at which rate or parallel no longer held clients back, if they ever did
+	isStarting   bool      // they did at the latest reading
 }
 
 func (l *Ledger) history(group string) *History {
@@ -66,7 +70,14 @@ func (h *History) add(period *Group, now time.Time) {
 	if period.GaveUp < period.Spec.Count {
 		h.ranUntil = now
 	}
-	h.service.note(period, h.Served)
+	h.service.unserved = period.overdue()
+	if period.credentialChecks() > 0 {
+		h.connectedAt = now
+	}
+	if h.isStarting && period.NotDue == 0 {
+		h.allStartedAt = now
+	}
+	h.isStarting = period.NotDue > 0
 	if period.Counts[fleet.CountFailed] > 0 {
 		h.LoginError = period.LastError
 	}

@@ -46,6 +46,14 @@ type Ledger struct {
 	lastChange time.Time
 	hasChanged bool
 	changeStep int // the number of the step that has last changed the lab
+
+	// These say which clients are in flight. See flight.go.
+	readAt            time.Time // when the latest reading of the clients began
+	waitEnd           time.Time // when the step's "for" ended or its "until" began to hold; zero before that
+	lastDisconnect    time.Time
+	timed             bool // see [Ledger.isTimed]
+	hasSeveralBrokers bool
+	betweenSteps      Tallies // what the clients have seen since [Ledger.BeginEnding]; nil during a step
 }
 
 // NewLedger returns the ledger before the first step.
@@ -68,6 +76,9 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 			l.starved[g.Spec.Name] = g.cpuDelay(l.cpuWait)
 		}
 	}
+	l.timed = l.isTimed(s)
+	l.waitEnd = time.Time{}
+	l.hasSeveralBrokers = len(l.plan.File.ClientBrokers()) > 1
 	l.step = s
 	l.hasChanged = false
 	if s.FollowsAwaitedEnd {
@@ -86,17 +97,23 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 			l.bursts[c.Name] = min(l.plan.ConnectionBurst(s.Before, c), l.plan.ConnectionBurst(s.After, c))
 		}
 	}
-	l.Tallies = Tallies{}
+	l.Tallies = l.dropsSinceLastStep()
+	l.betweenSteps = nil
 	l.progress = map[string]progress{}
 	return before
 }
 
-// Add adds what the clients have seen since the last call to the current step.
-func (l *Ledger) Add(later Tallies) {
+// Add adds what the clients have seen since the last call to the current step. readAt is when that reading began.
+func (l *Ledger) Add(later Tallies, readAt time.Time) {
 	l.Tallies.Extend(later)
+	if l.betweenSteps != nil {
+		l.betweenSteps.Extend(later)
+	}
+	l.readAt = readAt
 	now := time.Now()
 	for name, t := range later {
 		period := &Group{Tally: t, Spec: l.plan.Group(name), stopped: l.step.After.Group(name).Disconnected}
+		period.flight = l.flightOf(period)
 		l.noteAnswers(period)
 		l.noteReconnects(period)
 		l.noteHarm(period, now)
@@ -133,7 +150,7 @@ func (l *Ledger) Groups() Groups {
 	for _, name := range slices.Sorted(maps.Keys(l.Tallies)) {
 		spec := l.plan.Group(name)
 		earlier, changed := l.untriedCredentials(name)
-		all = append(all, &Group{
+		g := &Group{
 			Tally:             l.Tallies[name],
 			Spec:              spec,
 			Round:             l.plan.Round(spec),
@@ -159,7 +176,16 @@ func (l *Ledger) Groups() Groups {
 			lastChange:  l.lastChange,
 			hasNewQuota: l.awaitsQuotaWindow(name),
 			exceedsRate: float64(l.attempts) > l.bursts[name],
-		})
+
+			readAt:   l.readAt,
+			isTimed:  l.timed,
+			isHeldUp: l.timed && !l.waitEnd.IsZero() && l.isHeldUp(spec),
+		}
+		g.flight = l.flightOf(g)
+		if g.flight.total() > 0 {
+			g.brokers = l.plan.BrokersOf(spec)
+		}
+		all = append(all, g)
 	}
 	return all
 }

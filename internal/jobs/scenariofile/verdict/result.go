@@ -2,6 +2,7 @@ package verdict
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -60,8 +61,10 @@ type CheckResult struct {
 
 	// Wait is how long the evidence that decides the condition may still take.
 	Wait time.Duration `json:"-"`
-	// AwaitsClients is set if that evidence is the first response to some clients. See [Ledger.StopWaiting].
-	AwaitsClients bool `json:"-"`
+	// Awaits describes the clients in flight that could change the outcome, or is "". HoldsForNow is set if the condition
+	// holds without them.
+	Awaits      string `json:"-"`
+	HoldsForNow bool   `json:"-"`
 	// Late is set for a condition on a program that was still running, and so could have met it later.
 	Late bool `json:"-"`
 	// Final is set if the condition cannot be measured for the rest of its step.
@@ -91,11 +94,28 @@ func Judge(kind string, c *topology.Check, o condition.Observation) CheckResult 
 		r.NoEvidence, r.Note = true, "no evidence: "+r.Note
 	case checked.Gap != nil:
 		r.Wait = checked.Gap.Wait
-		r.AwaitsClients = checked.Gap.OfClients
 	case o.Measured: // a bound, which may become exact
 		r.Wait = SettleTime
 	}
 	return r
+}
+
+// LeaveOpen makes a result inconclusive because of the clients that it awaits.
+func (c *CheckResult) LeaveOpen() {
+	c.Outcome = Inconclusive
+	c.NoEvidence = false
+	c.Note = c.Awaits + " without a connection or a first response yet could change it"
+}
+
+// HoldForNow reports whether there are conditions, and all hold unless clients in flight change that.
+func HoldForNow(checks []CheckResult) bool {
+	assumed := slices.Clone(checks)
+	for i := range assumed {
+		if assumed[i].HoldsForNow {
+			assumed[i].Outcome = Passed
+		}
+	}
+	return len(checks) > 0 && WorstOf(assumed) == Passed
 }
 
 // Problem describes a condition that did not pass.

@@ -14,9 +14,8 @@ import (
 // service compares the clients of a group that lack service with what the file expects. A connect resets it.
 type service struct {
 	unserved int // at the latest reading
-	// starting is how many more were still connecting then, if the group has not been served as a whole. They count if
-	// it is disconnected next.
-	starting int
+	// withoutOutcome is how many clients were still in flight when a disconnect or the end stopped waiting for them.
+	withoutOutcome int
 	// expected is how many lacked service when a condition last expected that. It falls as they recover,
 	// and at an action that may have ended their outage.
 	expected int
@@ -34,21 +33,7 @@ func (g *Group) overdue() int {
 	case g.stalls():
 		return 0
 	}
-	n := g.GaveUp
-	for _, wait := range g.Pending[fleet.AdmissionLatency] {
-		if wait >= condition.Overdue {
-			n++
-		}
-	}
-	return n
-}
-
-// connecting returns how many clients wait for a connection, and are not overdue yet.
-func (g *Group) connecting() int {
-	if g.Spec.App != nil || g.stopped || g.stalls() {
-		return 0
-	}
-	return g.GaveUp + g.Waiting - g.overdue()
+	return g.GaveUp + g.flight.overdue + g.flight.stuck
 }
 
 // healthMetric returns the metric that counts the group's served clients.
@@ -86,15 +71,6 @@ func (l *Ledger) judgeService(passed []topology.Check) {
 		default:
 			s.expected = min(s.expected, g.Lacking())
 		}
-	}
-}
-
-// note records a reading of a running group.
-func (s *service) note(period *Group, wasServed bool) {
-	s.unserved = period.overdue()
-	s.starting = 0
-	if !wasServed && period.Spec.Lifetime == 0 {
-		s.starting = period.connecting()
 	}
 }
 
@@ -174,20 +150,11 @@ func isFalseAt(c *topology.Check, value float64) bool {
 	return c.Check(condition.Exactly(value, "")).Outcome == condition.Failed
 }
 
-// awaitsService reports whether only a wait can tell if clients that no condition accounts for are served.
-func (g *Group) awaitsService() bool {
-	s := g.History.service
-	return g.connecting() > 0 && !s.isCovered && g.GaveUp+g.Waiting > s.expected
-}
-
 // unexpectedlyUnserved describes the group's clients that are not served at the end, unless the file expects that.
 func (g *Group) unexpectedlyUnserved() []string {
 	s := g.History.service
-	if g.stopped {
-		s.unserved += s.starting
-	}
 	if s.isCovered || s.unserved <= s.expected {
-		return nil
+		return g.withoutOutcome()
 	}
 	return []string{fmt.Sprintf("%d of %d clients of group %s, not %s at the end; "+
 		"add a condition on %[3]s.%[4]s to the last step in which they run", s.unserved, g.Spec.Count, g.Spec.Name, g.healthMetric())}

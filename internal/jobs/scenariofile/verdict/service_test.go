@@ -3,6 +3,7 @@ package verdict
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -27,7 +28,7 @@ func TestClientsAndApplicationsThatAreNotServedAtTheEndAreUnchecked(t *testing.T
 		{"{for: 1s, assert: {HEALTH: 0}}, {connect: other}", "skk", 0},
 		{"{for: 1s, assert: {HEALTH: 0}}, {connect: other}, {disconnect: other}", "skkk", 1},
 		{"{for: 1s, assert: {HEALTH: 0}}, {connect: other}, {disconnect: other}", "sggg", 0},
-		{"{disconnect: a}", "wg", 1},
+		{"{disconnect: a}", "kg", 1},
 		{"{for: 1s}, {disconnect: a}", "skg", 1},
 		{"{for: 1s}, {disconnect: a}", "ssg", 0},
 	} {
@@ -43,12 +44,14 @@ func TestClientsAndApplicationsThatAreNotServedAtTheEndAreUnchecked(t *testing.T
 func TestARunWaitsForClientsThatHaveJustBegunToConnect(t *testing.T) {
 	for next, unchecked := range map[rune]int{'s': 0, 'k': 1} {
 		l := ledgerAfter(t, producer, "{for: 1s}", "sw")
-		if l.RecoveryTimeout() == 0 {
-			t.Fatal("RecoveryTimeout = 0, want a wait")
+		ending := l.BeginEnding(nil, false)
+		if ending.Awaited() == "" {
+			t.Fatal("the end awaits nobody, want a wait")
 		}
-		l.Add(Tallies{"a": periodOf(next)})
-		if got := l.Unchecked(); len(got) != unchecked || l.RecoveryTimeout() != 0 {
-			t.Errorf("after %c: unchecked = %q with a wait of %v, want %d and no wait", next, got, l.RecoveryTimeout(), unchecked)
+		l.Add(Tallies{"a": periodOf(next)}, time.Now())
+		ending.Close()
+		if got := l.Unchecked(); len(got) != unchecked || ending.Awaited() != "" {
+			t.Errorf("after %c: unchecked = %q with a wait for %q, want %d and no wait", next, got, ending.Awaited(), unchecked)
 		}
 	}
 }
@@ -70,7 +73,7 @@ func TestALaterStepKeepsOnlyTheNumberOfClientsThatAConditionExpected(t *testing.
 		l.plan.Group("a").Count = 10
 		passed := []topology.Check{*parseCheck(t, c.condition)}
 		for _, n := range c.gaveUp {
-			l.Add(Tallies{"a": {Started: true, Connected: 10 - n, GaveUp: n}})
+			l.Add(Tallies{"a": {Started: true, Connected: 10 - n, GaveUp: n}}, time.Now())
 			l.judgeService(passed)
 			passed = nil
 		}
@@ -113,9 +116,9 @@ func TestAWaitForEvidenceDoesNotMakeALooseBoundExpectALockout(t *testing.T) {
 	for bound, unchecked := range map[string]int{"'<= 10'": 0, "'<= 30'": 1} {
 		l := ledgerAfter(t, producer, "{for: 1s, assert: {records: "+bound+"}}", "s")
 		l.Begin(&l.plan.Steps[1])
-		l.Add(Tallies{"a": periodOf('k')})
+		l.Add(Tallies{"a": periodOf('k')}, time.Now())
 		l.EndWait()
-		l.Add(Tallies{"a": periodOf('k')})
+		l.Add(Tallies{"a": periodOf('k')}, time.Now())
 		l.Pass([]CheckResult{{Outcome: Passed}})
 		if got := l.Groups()[0].unexpectedlyUnserved(); len(got) != unchecked {
 			t.Errorf("records %s: unchecked = %q, want %d entries", bound, got, unchecked)
@@ -127,10 +130,11 @@ func TestACountOfClientsExpectsNoLockoutIfTheOthersHaveNotStarted(t *testing.T) 
 	for notDue, isExpected := range map[int]bool{0: true, 2: true, 3: false} {
 		l := ledgerAfter(t, producer, "{until: {connected: 1}}", "s")
 		l.plan.Group("a").Count = 4
+		l.plan.Group("a").Rate = 1
 		l.Begin(&l.plan.Steps[1])
-		l.Add(Tallies{"a": {Started: true, Connected: 1, NotDue: notDue, GaveUp: 3 - notDue}})
+		l.Add(Tallies{"a": {Started: true, Connected: 1, NotDue: notDue, GaveUp: 3 - notDue}}, time.Now())
 		l.EndWait()
-		l.Add(Tallies{"a": {Started: true, Connected: 1, GaveUp: 3}})
+		l.Add(Tallies{"a": {Started: true, Connected: 1, GaveUp: 3}}, time.Now())
 		all := l.Groups()
 		until := &l.step.Until[0]
 		harm := all.expectsHarm(until, all[0])

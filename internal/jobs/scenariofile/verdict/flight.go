@@ -1,0 +1,209 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// This file says which clients are in flight. A client is in flight from when it is due until it is connected, has given
+// up or is overdue. If it sends requests, it also needs one response since the last change. flight_range.go has what
+// that means for a condition.
+
+// HeavyLoss is the least packet loss, in percent, that counts as a fault. TCP hides less.
+const HeavyLoss = 20
+
+const (
+	// setupRoundTrips is enough for one connection with TLS and SCRAM, and its first request.
+	setupRoundTrips = 10
+	// retransmissionTime is what TCP needs to repeat a lost SYN twice.
+	retransmissionTime = 3 * time.Second
+)
+
+// flight counts the clients of a group whose outcome is not known yet. The zero value has none.
+type flight struct {
+	connecting int // they wait for a connection, or are applications that are late without an error
+	queued     int // parallel holds them back behind those
+	unanswered int // they are connected or running, and their next response is their first
+	// later is how many more lack a first response, which only an upper bound on errors or denied waits for. They are
+	// not due to start or to send, or their response is overdue.
+	later int
+
+	overdue      int       // the clients that have waited too long for a connection to be in flight
+	stuck        int       // those that parallel holds back behind overdue ones, if they would fare no better
+	responsesDue time.Time // by then, each client that is connected now should have had a response
+}
+
+func (f flight) arriving() int { return f.connecting + f.queued }
+
+func (f flight) total() int { return f.arriving() + f.unanswered }
+
+// flightOf returns the clients of a group that are in flight at the latest reading.
+func (l *Ledger) flightOf(g *Group) flight {
+	if g.stopped {
+		return flight{}
+	}
+	allowance := l.allowance(g.Spec)
+	cutoff := l.cutoff(g)
+	f := flight{responsesDue: l.responsesDue(g, allowance, cutoff)}
+	waits := g.waits()
+	if len(waits)+g.NotDue+g.Health.Unanswered == 0 {
+		return f
+	}
+	isCutOff := l.plan.IsCutOff(l.step.After, g.Spec)
+	sinceChange := l.readAt.Sub(latest(l.lastChange, l.lastDisconnect))
+	for _, wait := range waits {
+		beganAfterCutoff := !cutoff.IsZero() && l.readAt.Add(-wait).After(cutoff)
+		switch {
+		case isCutOff, min(wait, sinceChange) >= allowance:
+			f.overdue++
+		case !beganAfterCutoff:
+			f.connecting++
+		}
+	}
+	isQueueStuck := f.connecting == 0 && g.Opening > 0 && f.overdue > 0
+	switch {
+	case isCutOff, g.IsRamping():
+	case !isQueueStuck:
+		f.queued = g.NotDue
+	case len(g.Spec.To) == 1: // they would wait for the same broker
+		f.stuck = g.NotDue
+	}
+	isOverdue := g.Spec.App == nil && l.readAt.After(f.responsesDue) // an overdue application is among the waits
+	if g.isAnsweredInTime() && !isCutOff && !g.IsRamping() && !isOverdue {
+		f.unanswered = max(g.Health.Unanswered-g.NotDue, 0)
+	}
+	if !g.answers.complete && !g.answers.isNotDue {
+		f.later = max(g.Health.Unanswered-f.unanswered-f.queued, 0)
+	}
+	return f
+}
+
+// waits returns how long each client has waited that is due, and is neither served nor rejected.
+func (g *Group) waits() []time.Duration {
+	if g.Spec.App != nil || g.stalls() {
+		return g.Health.Waits
+	}
+	return g.Pending[fleet.AdmissionLatency]
+}
+
+// IsRamping reports whether the group's rate still holds clients back.
+func (g *Group) IsRamping() bool { return g.Spec.Rate > 0 && g.NotDue > 0 }
+
+// isAnsweredInTime reports whether each client sends a request within the step's timeout.
+func (g *Group) isAnsweredInTime() bool { return g.Round <= g.timeout }
+
+// allowance returns how long a client may wait before it is overdue.
+func (l *Ledger) allowance(c *topology.Clients) time.Duration {
+	connections := 1 // that a client opens one after another
+	switch {
+	case c.App != nil:
+		connections = 3 // to a bootstrap server, the coordinator and a leader
+	case c.Topic != "" && l.hasSeveralBrokers:
+		connections = 2 // it may have to move to its partition's leader
+	}
+	var longest time.Duration
+	for _, origin := range c.Origins() {
+		link := l.links[origin.Subnet]
+		delay := time.Duration(connections*setupRoundTrips) * (link.RTT + link.Jitter)
+		if link.LossPercent > 0 {
+			delay += retransmissionTime
+		}
+		longest = max(longest, delay)
+	}
+	return condition.Overdue + longest
+}
+
+// cutoff returns the time after which a new wait does not count, or the zero time. A ramp or a lifetime always has a
+// client in flight. Those of a queue count, and so do those of a ramp that has ended meanwhile.
+func (l *Ledger) cutoff(g *Group) time.Time {
+	hasQueue := g.NotDue > 0 && !g.IsRamping()
+	if l.waitEnd.IsZero() || hasQueue {
+		return time.Time{}
+	}
+	return latest(l.waitEnd, g.History.allStartedAt)
+}
+
+// responsesDue returns when the first response to the group's newest client is overdue.
+func (l *Ledger) responsesDue(g *Group, allowance time.Duration, cutoff time.Time) time.Time {
+	connectedAt := g.History.connectedAt
+	if last := cutoff.Add(allowance); !cutoff.IsZero() && connectedAt.After(last) {
+		connectedAt = last
+	}
+	return latest(connectedAt, l.lastChange).Add(g.Round + allowance)
+}
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// isTimed reports whether a step's conditions are about a moment that the file has chosen: the end of a "for", or a
+// fault. A step that only asserts has the moment of the step before it.
+func (l *Ledger) isTimed(s *plan.Step) bool {
+	isFault := s.Does.Ends && len(s.Programs) == 0 || s.Does.Pauses || s.Does.Disturbs
+	switch {
+	case len(s.Until) > 0:
+		return false
+	case s.For > 0, isFault:
+		return true
+	}
+	return s.Action == topology.ActionNone && l.timed
+}
+
+// isHeldUp reports whether waiting for a group would change what a timed step measures: it would lengthen an outage, or
+// let a connection rate admit more clients.
+func (l *Ledger) isHeldUp(c *topology.Clients) bool {
+	hasHeavyLoss := func(o topology.Origin) bool { return l.links[o.Subnet].LossPercent >= HeavyLoss }
+	exceedsRate := float64(l.attempts) > l.plan.ConnectionBurst(l.step.After, c)
+	return exceedsRate || l.plan.HasOutage(l.step.After, c) || slices.ContainsFunc(c.Origins(), hasHeavyLoss)
+}
+
+// NoteDisconnect records that a step has disconnected groups, whose slots other clients may now get.
+func (l *Ledger) NoteDisconnect() { l.lastDisconnect = time.Now() }
+
+// NoteUntil records whether the step's "until" holds but for clients in flight. It then waits only for those.
+func (l *Ledger) NoteUntil(holds bool) {
+	switch {
+	case !holds:
+		l.waitEnd = time.Time{}
+	case l.waitEnd.IsZero():
+		l.waitEnd = time.Now()
+	}
+}
+
+// FlightTimeout returns how long a client that is in flight now can stay so. A queue can take longer.
+func (l *Ledger) FlightTimeout() (longest time.Duration) {
+	for _, g := range l.Groups() {
+		wait := l.allowance(g.Spec)
+		if g.Requests && g.isAnsweredInTime() {
+			wait += g.Round + l.allowance(g.Spec)
+		}
+		longest = max(longest, wait)
+	}
+	return longest
+}
+
+// describeFlights returns a text such as "6 clients of group z". count returns the clients of a group.
+func (all Groups) describeFlights(count func(*Group) int) string {
+	var parts []string
+	for _, g := range all {
+		if n := count(g); n > 0 {
+			parts = append(parts, fmt.Sprintf("%s of group %s", textfmt.Plural(n, "client"), g.Spec.Name))
+		}
+	}
+	const most = 3
+	if len(parts) > most {
+		parts = append(parts[:most-1], fmt.Sprintf("those of %d more groups", len(parts)-most+1))
+	}
+	return strings.Join(parts, " and ")
+}

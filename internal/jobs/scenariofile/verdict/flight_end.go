@@ -1,0 +1,101 @@
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
+
+// This file has the rule that a disconnect and the end of the run wait for their clients in flight.
+
+// Ending is the wait before groups are disconnected. It lies between two steps, so no condition covers it.
+type Ending struct {
+	ledger        *Ledger
+	groups        []string // nil for all
+	withResponses bool
+}
+
+// BeginEnding begins the wait before some groups end, or all if groups is nil. It includes their first responses only
+// if withResponses is set.
+func (l *Ledger) BeginEnding(groups []string, withResponses bool) *Ending {
+	l.waitEnd = time.Now()
+	l.betweenSteps = Tallies{}
+	return &Ending{ledger: l, groups: groups, withResponses: withResponses}
+}
+
+// ending returns the running groups that are about to end.
+func (e *Ending) ending() Groups {
+	return e.ledger.Groups().Where(func(g *Group) bool {
+		return !g.stopped && (e.groups == nil || slices.Contains(e.groups, g.Spec.Name))
+	})
+}
+
+func (e *Ending) inFlight(g *Group) int {
+	if e.withResponses {
+		return g.flight.total()
+	}
+	return g.flight.arriving()
+}
+
+// Awaited describes the clients that are in flight at the latest reading, or returns "".
+func (e *Ending) Awaited() string { return e.ending().describeFlights(e.inFlight) }
+
+// Close records the clients that are still in flight, and those whose first request has had no response. They are
+// unchecked, unless their group connects again.
+func (e *Ending) Close() {
+	l := e.ledger
+	for _, g := range e.ending() {
+		n := e.inFlight(g)
+		if e.withResponses {
+			n = max(n, l.ignoredClients(g))
+		}
+		l.history(g.Spec.Name).service.withoutOutcome = n
+	}
+}
+
+// ignoredClients returns how many clients wait for an overdue first response, if nothing in the file explains that.
+func (l *Ledger) ignoredClients(g *Group) int {
+	isExplained := g.answers.isLockoutExpected || g.WasThrottled() || l.plan.HasOutage(l.step.After, g.Spec)
+	if g.Spec.App != nil || isExplained {
+		return 0
+	}
+	allowance := l.allowance(g.Spec)
+	overdue := 0
+	for _, wait := range g.Pending[fleet.RequestLatency] {
+		if wait >= allowance {
+			overdue++
+		}
+	}
+	return min(overdue, g.Health.Unanswered)
+}
+
+// dropsSinceLastStep returns the tallies with which a step begins. A connection that was dropped during an [Ending]
+// counts in the next step, because that event does not repeat as a refusal or an error does.
+func (l *Ledger) dropsSinceLastStep() Tallies {
+	carried := Tallies{}
+	for name, t := range l.betweenSteps {
+		if dropped := t.Counts[fleet.CountDropped]; dropped > 0 {
+			carried[name] = fleet.NewTally()
+			carried[name].Counts[fleet.CountDropped] = dropped
+			carried[name].Counts[fleet.CountTimeouts] = min(dropped, t.Counts[fleet.CountTimeouts])
+			carried[name].LastError = t.LastError
+		}
+	}
+	return carried
+}
+
+// withoutOutcome describes the clients that an [Ending] has waited for in vain.
+func (g *Group) withoutOutcome() []string {
+	n := g.History.service.withoutOutcome
+	if n == 0 {
+		return nil
+	}
+	keys := g.healthyCondition(g.Spec.Name + ".")
+	if g.Requests && g.Spec.App == nil && g.Spec.Acks != "0" {
+		keys += fmt.Sprintf(", assert: {%s.errors: 0}", g.Spec.Name)
+	}
+	return []string{fmt.Sprintf("%d of %d clients of group %s, still without a connection or a first response at the end; "+
+		"add the step {%s} while they run", n, g.Spec.Count, g.Spec.Name, keys)}
+}
