@@ -27,6 +27,7 @@ sampled=(
 	bench/GeneratedBenchmarksNameTheLimitThatBinds
 	bench/TheOnlyRateOfALabIsNamedInEveryRun
 	gates/NoHarmfulChangePassesItsScenario
+	gates/AVerdictDoesNotDependOnTheSpeedOfClients
 	gates/NoConditionPassesWithoutAPathInAnyCombination
 	incidents/IncidentsPassWithRealLibraries
 	scenario/RunAndExplainAgreeOnThePrincipalsOfGeneratedConfigs

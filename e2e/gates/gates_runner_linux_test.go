@@ -22,6 +22,7 @@ type gateResult struct {
 	Steps   []struct {
 		Checks       []struct{ Metric, Observed, Outcome, Note string }
 		CauseDetails []harness.Cause
+		Notes        []string
 	}
 	log string
 }
@@ -37,6 +38,15 @@ func (r gateResult) explanation() string {
 // runGateFile runs a file with --strict. It fails t if no step ran, because such a file tests nothing.
 func runGateFile(t *testing.T, file *gateFile, flags []string) gateResult {
 	t.Helper()
+	return runGateFileWith(t, harness.Brokerlab, file, flags)
+}
+
+// gateCommand runs brokerlab with the arguments until it exits.
+type gateCommand func(t *testing.T, args ...string) harness.Result
+
+// runGateFileWith is like runGateFile, and starts brokerlab with the given command.
+func runGateFileWith(t *testing.T, brokerlab gateCommand, file *gateFile, flags []string) gateResult {
+	t.Helper()
 	text := file.text()
 	if strings.Contains(text, "haproxy") {
 		harness.NeedProgram(t, "haproxy")
@@ -44,7 +54,7 @@ func runGateFile(t *testing.T, file *gateFile, flags []string) gateResult {
 	dir := t.TempDir()
 	harness.WriteFile(t, dir, "lb.cfg", gateBalancerConfig)
 	args := []string{"run", "--strict", "--wait", "no", "--format", "json", harness.WriteFile(t, dir, "gate.yaml", text)}
-	got := harness.Brokerlab(t, append(args, flags...)...)
+	got := brokerlab(t, append(args, flags...)...)
 
 	var output struct{ Scenarios []gateResult }
 	if err := json.Unmarshal([]byte(got.Stdout), &output); err != nil || len(output.Scenarios) == 0 {
