@@ -51,10 +51,10 @@ func (r *run) await(ctx context.Context, s *plan.Step) ([]verdict.CheckResult, e
 	return checks, err
 }
 
-// stopWaiting judges the conditions that still wait for clients without those that are not due.
+// stopWaiting judges the bounds on errors and denied that still wait without the clients that are not due.
 func (r *run) stopWaiting(ctx context.Context, conditions []topology.Check, checks []verdict.CheckResult) {
 	for i := range checks {
-		if c := &checks[i]; c.Awaits != "" && c.Outcome != verdict.Failed {
+		if c := &checks[i]; c.Awaits != "" && c.Outcome != verdict.Failed && verdict.CountsErrors(&conditions[i]) {
 			r.ledger.StopWaiting(&conditions[i])
 			*c = r.check(ctx, c.Kind, &conditions[i], r.groups())
 		}
@@ -105,19 +105,20 @@ func (r *run) assert(ctx context.Context, s *plan.Step, untilHolds bool) ([]verd
 	}
 	awaited := ""
 	held := make(earlyHolds, len(checks))
-	mustStayZero := r.mustStayZero(s.Assert, checks)
+	staysZero := mustStayZero(s.Assert, checks)
 	_, err := wait.PollAt(ctx, r.pollPause(), limit, func() (bool, error) {
 		if err := r.refresh(ctx); err != nil {
 			return false, err
 		}
 		held.add(checks)
 		done := true
+		clients := r.groups()
 		for i := range checks {
 			c := &checks[i]
-			if !isOpen(*c) && !mustStayZero[i] {
+			if !isOpen(*c) && !staysZero[i] {
 				continue
 			}
-			*c = r.evaluate(ctx, "assert", s.Assert[i:i+1])[0]
+			*c = r.check(ctx, "assert", &s.Assert[i], clients)
 			switch {
 			case c.Awaits != "":
 				done = false
@@ -142,15 +143,19 @@ func (r *run) assert(ctx context.Context, s *plan.Step, untilHolds bool) ([]verd
 }
 
 // mustStayZero returns, for each condition, whether it is on a counter that is 0 and must stay so while other conditions
-// wait. That is so if the wait is long or a rate starts clients in it, because no other step covers that time.
-func (r *run) mustStayZero(conditions []topology.Check, checks []verdict.CheckResult) []bool {
-	isLong := slices.ContainsFunc(checks, func(c verdict.CheckResult) bool { return c.Wait > settleTime })
-	startsClients := slices.ContainsFunc(r.groups(), (*verdict.Group).IsRamping)
+// wait, because no other step covers that time. A short wait is exempt, and so is that of a bound on errors or denied,
+// which can last for as long as clients are idle.
+func mustStayZero(conditions []topology.Check, checks []verdict.CheckResult) []bool {
+	extendsStep := false
+	for i := range checks {
+		awaitsClients := checks[i].Awaits != "" && !verdict.CountsErrors(&conditions[i])
+		extendsStep = extendsStep || awaitsClients || checks[i].Wait > settleTime
+	}
 	must := make([]bool, len(checks))
 	for i := range checks {
 		isZero := checks[i].Value != nil && *checks[i].Value == 0
 		holdsAtZero := conditions[i].Metric.Counter && checks[i].Outcome != verdict.Failed && isZero
-		must[i] = holdsAtZero && (isLong || startsClients)
+		must[i] = holdsAtZero && extendsStep
 	}
 	return must
 }
@@ -173,8 +178,8 @@ func (h earlyHolds) advice(conditions []topology.Check, last []verdict.CheckResu
 		c := &last[i]
 		hasOwnHint := verdict.Unmet{Condition: &conditions[i], Result: c}.Overshot()
 		if h[i] != "" && c.Outcome == verdict.Failed && !hasOwnHint {
-			lines = append(lines, fmt.Sprintf("%s %s held only while waiting for %s: if %s is right, write that instead",
-				c.Metric, c.Expected, h[i], c.Observed))
+			lines = append(lines, fmt.Sprintf("%s %s held only while waiting for %s: if the lab is right, write the value "+
+				"that holds once they have connected, or give them a rate", c.Metric, c.Expected, h[i]))
 		}
 	}
 	return lines
@@ -215,6 +220,7 @@ func (r *run) awaitFlight(ctx context.Context, groups []string, progress func(st
 		}
 		return left == "", takeErr
 	})
+	r.ledger.Recheck()
 	r.countStarted(func(g *verdict.Group) bool { return g.Spec.Rate == 0 }) // no condition covers the rest of a ramp
 	return awaited, err
 }

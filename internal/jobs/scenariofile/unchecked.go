@@ -33,7 +33,6 @@ func (r *run) awaitEvidence(ctx context.Context) error {
 	if _, err := r.awaitFlight(ctx, nil, r.watcher.Progress); err != nil {
 		return err
 	}
-	r.ledger.Recheck()
 	limit := min(r.ledger.RecoveryTimeout(), max(r.planned.Timeout, settleTime))
 	if limit == 0 {
 		return nil

@@ -39,7 +39,7 @@ type Details struct {
 	// they are not connected or do not work.
 	Unanswered, Unserved int
 	// Connecting is how many of the Unserved wait for a connection that is not overdue yet. An application in that
-	// state counts as Unanswered instead. It assumes a link without delay.
+	// state counts as Unanswered instead. It assumes a link without delay, so verdicts use the waits instead.
 	Connecting int
 	// Waits has how long each application has waited that is late without an error, and each stalling client that is
 	// still setting up its connection. The waits of other clients are their pending admission latencies.

@@ -140,10 +140,14 @@ func (p *Plan) reachableBy(s *State, c *topology.Clients) func(node string) bool
 	}
 }
 
-// IsCutOff reports whether a group's clients can reach none of their targets, or none of their brokers.
+// IsCutOff reports whether a group's clients can reach none of their targets or none of their brokers, or hang at a
+// target that is paused or behind a cut. A stopped target refuses them, so they try the next one.
 func (p *Plan) IsCutOff(s *State, c *topology.Clients) bool {
 	isReachable := p.reachableBy(s, c)
-	return !slices.ContainsFunc(bootstrapNodes(c), isReachable) || !slices.ContainsFunc(p.BrokersOf(c), isReachable)
+	isSilent := func(node string) bool { return !isReachable(node) && !s.Node(node).Stopped }
+	targets := bootstrapNodes(c)
+	hasPath := slices.ContainsFunc(targets, isReachable) && slices.ContainsFunc(p.BrokersOf(c), isReachable)
+	return !hasPath || slices.ContainsFunc(targets, isSilent)
 }
 
 // HasOutage reports whether a node that a group depends on is stopped, paused or cut off.

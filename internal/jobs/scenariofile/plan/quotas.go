@@ -3,6 +3,8 @@ package plan
 import (
 	"cmp"
 	"math"
+	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -131,7 +133,7 @@ func (p *Plan) ConnectionBurst(s *State, c *topology.Clients) float64 {
 	const key = "max.connection.creation.rate"
 	lowest := math.Inf(1)
 	for q, rate := range s.Quotas() {
-		if q.IP != "" {
+		if q.IP != "" && p.mayComeFrom(c, q.IP) {
 			lowest = min(lowest, rate)
 		}
 	}
@@ -144,4 +146,14 @@ func (p *Plan) ConnectionBurst(s *State, c *topology.Clients) float64 {
 	}
 	samples, size := s.Node(c.Broker).quotaWindow()
 	return lowest * float64(max(samples-1, 1)) * size.Seconds()
+}
+
+// mayComeFrom reports whether a broker may see a group's clients at the address of an IP quota.
+func (p *Plan) mayComeFrom(c *topology.Clients, ip string) bool {
+	address, err := netip.ParseAddr(ip)
+	if err != nil || slices.ContainsFunc(bootstrapNodes(c), p.IsExec) { // the default quota, or a balancer's address
+		return true
+	}
+	isInRange := func(o topology.Origin) bool { return o.From.Contains(address) }
+	return slices.Contains(c.Addresses, address) || slices.ContainsFunc(c.Origins(), isInRange)
 }

@@ -9,7 +9,8 @@ import (
 )
 
 // This file has the rule that an upper bound on denied or errors needs a response to each client, because a broker may
-// treat each address differently. Responses count from the start, or from the last change of access.
+// treat each address differently. Responses count from the start, or from the last change of access. flight_range.go
+// makes such a bound wait, and this file records the clients without which it has passed.
 
 // answers says whether each client of a group has had a response. The zero value means that some have not.
 type answers struct {
@@ -20,6 +21,9 @@ type answers struct {
 	// isLockoutExpected is set once a condition has expected that clients are kept out. They need no response.
 	isLockoutExpected bool
 }
+
+// CountsErrors reports whether a condition is on errors or denied.
+func CountsErrors(c *topology.Check) bool { return slices.Contains(denials.boundedBy(), c.Metric.Name) }
 
 // withoutResponse returns how many of the group's clients have had no response.
 func (g *Group) withoutResponse() int { return g.Health.Unanswered + g.Health.Unserved }
@@ -39,7 +43,7 @@ func (l *Ledger) judgeAnswers(passed []topology.Check) {
 		a := l.answers[g.Spec.Name]
 		a.isLockoutExpected = a.isLockoutExpected || all.anyExpects(passed, failures.expectedBy(), g)
 		bound := slices.IndexFunc(passed, func(c topology.Check) bool {
-			return slices.Contains(denials.boundedBy(), c.Metric.Name) && g.isMeasuredBy(&c) && c.HoldsAtZero()
+			return CountsErrors(&c) && g.isMeasuredBy(&c) && c.HoldsAtZero()
 		})
 		switch {
 		case a.complete, a.isNotDue:
@@ -72,9 +76,6 @@ func (l *Ledger) forgetAnswers() {
 // StopWaiting records that a condition has waited for the step's timeout. The clients that may not have been due in
 // that time are unchecked until they get a response, and no later condition waits for them.
 func (l *Ledger) StopWaiting(c *topology.Check) {
-	if !slices.Contains(denials.boundedBy(), c.Metric.Name) {
-		return
-	}
 	waitKey := "for"
 	if len(l.step.Until) > 0 {
 		waitKey = "timeout"

@@ -16,6 +16,7 @@ import (
 // extends the step, which must not change what the other conditions say.
 type progress struct {
 	dueRequests int
+	heldByRate  int
 	isStarting  bool // its rate still held clients back, and none of the others was kept out
 }
 
@@ -23,8 +24,12 @@ type progress struct {
 func (l *Ledger) EndWait() {
 	l.waitEnd = time.Now()
 	for _, g := range l.Groups() {
-		isStarting := g.IsRamping() && g.overdue() == 0
-		l.progress[g.Spec.Name] = progress{dueRequests: g.dueRequests(), isStarting: isStarting}
+		p := progress{dueRequests: g.dueRequests()}
+		if g.flight.isRamping {
+			p.heldByRate = g.NotDue
+			p.isStarting = g.overdue() == 0
+		}
+		l.progress[g.Spec.Name] = p
 	}
 }
 

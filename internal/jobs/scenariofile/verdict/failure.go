@@ -115,6 +115,8 @@ func (f *Failure) explains(finding *Finding, u Unmet) bool {
 	switch c := u.Condition; {
 	case finding.Kind == CauseAllow:
 		return u.ExpectsDenials() && f.Groups.coveredBy(c).lackDenials(finding, c)
+	case u.Overshot() && !c.Metric.Counter && (finding.Kind == CauseNode || finding.Kind == CauseNetwork):
+		return c.Metric.Name == "waiting" // an outage does not add connections
 	case c == nil, c.Metric.Prefix == condition.ProgramPrefix:
 		return len(finding.Groups) == 0 || finding.affectsAllClients()
 	case c.Metric.Prefix == condition.GroupPrefix:

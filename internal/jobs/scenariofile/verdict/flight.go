@@ -37,8 +37,8 @@ type flight struct {
 	later int
 
 	overdue      int       // the clients that have waited too long for a connection to be in flight
-	stuck        int       // those that parallel holds back behind overdue ones, if they would fare no better
 	responsesDue time.Time // by then, each client that is connected now should have had a response
+	isRamping    bool      // the group's rate still holds clients back
 }
 
 func (f flight) arriving() int { return f.connecting + f.queued }
@@ -50,13 +50,16 @@ func (l *Ledger) flightOf(g *Group) flight {
 	if g.stopped {
 		return flight{}
 	}
+	f := flight{isRamping: l.isRamping(g)}
+	hasQueue := g.NotDue > 0 && !f.isRamping
 	allowance := l.allowance(g.Spec)
-	cutoff := l.cutoff(g)
-	f := flight{responsesDue: l.responsesDue(g, allowance, cutoff)}
+	cutoff := l.cutoff(g, hasQueue)
+	f.responsesDue = l.responsesDue(g, allowance, cutoff)
 	waits := g.waits()
 	if len(waits)+g.NotDue+g.Health.Unanswered == 0 {
 		return f
 	}
+
 	isCutOff := l.plan.IsCutOff(l.step.After, g.Spec)
 	sinceChange := l.readAt.Sub(latest(l.lastChange, l.lastDisconnect))
 	for _, wait := range waits {
@@ -69,15 +72,13 @@ func (l *Ledger) flightOf(g *Group) flight {
 		}
 	}
 	isQueueStuck := f.connecting == 0 && g.Opening > 0 && f.overdue > 0
-	switch {
-	case isCutOff, g.IsRamping():
-	case !isQueueStuck:
+	if hasQueue && !isCutOff && !isQueueStuck {
 		f.queued = g.NotDue
-	case len(g.Spec.To) == 1: // they would wait for the same broker
-		f.stuck = g.NotDue
 	}
+
 	isOverdue := g.Spec.App == nil && l.readAt.After(f.responsesDue) // an overdue application is among the waits
-	if g.isAnsweredInTime() && !isCutOff && !g.IsRamping() && !isOverdue {
+	isDue := g.isAnsweredInTime() && !f.isRamping
+	if isDue && !isCutOff && !isOverdue {
 		f.unanswered = max(g.Health.Unanswered-g.NotDue, 0)
 	}
 	if !g.answers.complete && !g.answers.isNotDue {
@@ -94,8 +95,15 @@ func (g *Group) waits() []time.Duration {
 	return g.Pending[fleet.AdmissionLatency]
 }
 
-// IsRamping reports whether the group's rate still holds clients back.
-func (g *Group) IsRamping() bool { return g.Spec.Rate > 0 && g.NotDue > 0 }
+// isRamping reports whether a group's rate still holds clients back. Once all are due by the rate, those that have not
+// started are a queue.
+func (l *Ledger) isRamping(g *Group) bool {
+	if g.Spec.Rate == 0 || g.NotDue == 0 {
+		return false
+	}
+	began := l.history(g.Spec.Name).ranFrom
+	return began.IsZero() || l.readAt.Sub(began).Seconds() < float64(g.Spec.Count)/g.Spec.Rate
+}
 
 // isAnsweredInTime reports whether each client sends a request within the step's timeout.
 func (g *Group) isAnsweredInTime() bool { return g.Round <= g.timeout }
@@ -123,8 +131,7 @@ func (l *Ledger) allowance(c *topology.Clients) time.Duration {
 
 // cutoff returns the time after which a new wait does not count, or the zero time. A ramp or a lifetime always has a
 // client in flight. Those of a queue count, and so do those of a ramp that has ended meanwhile.
-func (l *Ledger) cutoff(g *Group) time.Time {
-	hasQueue := g.NotDue > 0 && !g.IsRamping()
+func (l *Ledger) cutoff(g *Group, hasQueue bool) time.Time {
 	if l.waitEnd.IsZero() || hasQueue {
 		return time.Time{}
 	}
@@ -160,9 +167,12 @@ func (l *Ledger) isTimed(s *plan.Step) bool {
 	return s.Action == topology.ActionNone && l.timed
 }
 
-// isHeldUp reports whether waiting for a group would change what a timed step measures: it would lengthen an outage, or
-// let a connection rate admit more clients.
+// isHeldUp reports whether the step is timed, and waiting for a group now would change what it measures. That would
+// lengthen an outage, or let a connection rate admit more clients.
 func (l *Ledger) isHeldUp(c *topology.Clients) bool {
+	if !l.timed || l.waitEnd.IsZero() {
+		return false
+	}
 	hasHeavyLoss := func(o topology.Origin) bool { return l.links[o.Subnet].LossPercent >= HeavyLoss }
 	exceedsRate := float64(l.attempts) > l.plan.ConnectionBurst(l.step.After, c)
 	return exceedsRate || l.plan.HasOutage(l.step.After, c) || slices.ContainsFunc(c.Origins(), hasHeavyLoss)

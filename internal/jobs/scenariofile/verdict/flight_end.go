@@ -72,7 +72,7 @@ func (l *Ledger) ignoredClients(g *Group) int {
 }
 
 // dropsSinceLastStep returns the tallies with which a step begins. A connection that was dropped during an [Ending]
-// counts in the next step, because that event does not repeat as a refusal or an error does.
+// counts in the next step. Refusals and errors do not, because the disconnect may end their cause.
 func (l *Ledger) dropsSinceLastStep() Tallies {
 	carried := Tallies{}
 	for name, t := range l.betweenSteps {

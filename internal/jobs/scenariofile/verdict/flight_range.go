@@ -40,16 +40,19 @@ func (q *evaluation) openIfInFlight(r CheckResult) CheckResult {
 		return r
 	}
 	var sum widening
+	clients := map[*Group]int{}
 	for _, g := range q.groups {
-		w := q.wideningBy(g, isFalse)
-		sum.clients += w.clients
-		sum.less += w.less
-		sum.extra += w.extra
+		if w := q.wideningBy(g, isFalse); w.clients > 0 {
+			clients[g] = w.clients
+			sum.clients += w.clients
+			sum.less += w.less
+			sum.extra += w.extra
+		}
 	}
 	if sum.clients == 0 || q.Check.Check(q.widened(sum)).Outcome != condition.NotMeasured {
 		return r
 	}
-	r.Awaits = q.groups.describeFlights(func(g *Group) int { return q.wideningBy(g, isFalse).clients })
+	r.Awaits = q.groups.describeFlights(func(g *Group) int { return clients[g] })
 	r.HoldsForNow = r.Outcome == Passed || r.NoEvidence
 	if r.HoldsForNow {
 		r.LeaveOpen()
@@ -78,8 +81,10 @@ func (q *evaluation) widened(w widening) condition.Observation {
 // wideningBy returns how a group widens the metric. isFalse says whether the condition is false without that.
 func (q *evaluation) wideningBy(g *Group, isFalse bool) widening {
 	f := g.flight
-	passesThroughCounts := q.isUntil && g.IsRamping() // rate lets an until end in the middle
-	if g.isHeldUp || passesThroughCounts {
+	hasValue := q.observed.Low > 0 && !isFalse
+	// A rate or a lifetime would go on during the wait, and move the value past the moment that the file is about.
+	movesOn := f.isRamping || g.Spec.Lifetime > 0 && g.isTimed
+	if g.isHeldUp || hasValue && movesOn {
 		f = flight{later: f.later + f.unanswered}
 	}
 	opening := f.arriving() // the clients that may still open connections
@@ -89,7 +94,7 @@ func (q *evaluation) wideningBy(g *Group, isFalse bool) widening {
 		perClient = float64(len(g.brokers) + 2) // and a bootstrap server and a coordinator
 	}
 	// Waiting lets the other clients add to a counter, so a bound that holds waits only for first outcomes.
-	hasBegunToCount := q.Metric.Counter && q.observed.Low > 0 && !isFalse
+	hasBegunToCount := q.Metric.Counter && hasValue
 	if hasBegunToCount && g.Spec.App == nil {
 		opening = f.queued + min(f.connecting, g.pendingAttempts())
 	}
@@ -103,9 +108,17 @@ func (q *evaluation) wideningBy(g *Group, isFalse bool) widening {
 		w := upBy(opening, perClient)
 		w.less = float64(opening-f.queued) * perClient // a connection counts before its login has failed
 		return w
-	case "kernel.served.max", "kernel.overflows", "kernel.attempts", "attempts", "refused", "failed":
+	case "attempts", "kernel.attempts":
+		if hasBegunToCount && g.Spec.App == nil { // the attempts that are under way have been counted
+			opening = max(opening-g.Opening, f.queued)
+		}
 		return upBy(opening, perClient)
-	case "dropped", "timeouts": // the first request can cause those
+	case "kernel.served.max", "kernel.overflows", "refused", "failed":
+		return upBy(opening, perClient)
+	case "dropped", "timeouts":
+		if g.Round > SettleTime { // a first request can cause those, but so can a long wait for it
+			return upBy(min(opening, f.arriving()), perClient)
+		}
 		return upBy(min(opening+f.unanswered, f.total()), perClient)
 	case "connect", "handshake", "admission":
 		return upBy(opening, math.Inf(1))
@@ -172,8 +185,11 @@ func (all Groups) awaitsFirstRecords(consumers *Group) bool {
 		return g.Connected > 0 && g.Health.Failing+g.NotWorking() == 0 && g.isAnsweredInTime()
 	}
 	return isServed(consumers) && slices.ContainsFunc(all, func(g *Group) bool {
+		if !g.feeds(consumers) || g.isHeldUp {
+			return false
+		}
 		isRecent := isServed(g) && consumers.readAt.Before(g.flight.responsesDue.Add(consumers.Round))
-		return g.feeds(consumers) && !g.isHeldUp && (isRecent || g.flight.total() > 0)
+		return isRecent || g.flight.total() > 0
 	})
 }
 

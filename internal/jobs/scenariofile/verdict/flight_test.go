@@ -113,6 +113,7 @@ func TestAConditionWaitsOnlyIfClientsInFlightCouldChangeIt(t *testing.T) {
 	})
 	lateApp := with(tallyOf(0, 0), func(t *fleet.Tally) { t.Health.Waits = []time.Duration{time.Second} })
 	overRate := with(twoConnecting(), func(t *fleet.Tally) { t.Counts[fleet.CountAttempts] = 99 })
+	const ipRate = "{quota: {connection_creation_rate: 1, ip: "
 	const lowRate = "{config: {b: {max.connection.creation.rate: 1}}, for: 1s}"
 	for _, c := range []struct {
 		group, steps    string
@@ -144,11 +145,15 @@ func TestAConditionWaitsOnlyIfClientsInFlightCouldChangeIt(t *testing.T) {
 		{"", "{restart: b}", twoConnecting(), "assert", "connected = 4", Failed},
 		{"", lowRate, twoConnecting(), "assert", "connected = 2", "open"},
 		{"", lowRate, overRate, "assert", "connected = 2", Passed},
+		{"from: 10.1.0.7", ipRate + "10.1.0.7}, for: 1s}", overRate, "assert", "connected = 2", Passed},
+		{"from: 10.1.0.7", ipRate + "10.1.0.8}, for: 1s}", overRate, "assert", "connected = 2", "open"},
+		{"", "{for: 1s}", overRate, "assert", "attempts <= 99", Passed},
+		{"lifetime: 1s", "{for: 1s}", twoConnecting(), "assert", "connected <= 3", Passed},
 
 		{"parallel: 1", afterUntil, queue(0), "assert", "connected <= 9", "open"},
 		{"parallel: 1", afterUntil, queue(0), "assert", "refused < 50%", "open"},
 		{"parallel: 1", afterUntil, queue(time.Minute), "assert", "connected = 2", Passed},
-		{"rate: 1", afterUntil, queue(0), "assert", "connected <= 3", Passed},
+		{"rate: 1", afterUntil, queue(0), "assert", "connected = 2", Passed},
 		{"rate: 1", afterUntil, queue(0), "assert", "refused = 0", "open"},
 		{"rate: 1", afterUntil, queue(0), "until", "connected = 2", Passed},
 
@@ -159,7 +164,7 @@ func TestAConditionWaitsOnlyIfClientsInFlightCouldChangeIt(t *testing.T) {
 		{producer, afterUntil, twoUnanswered(2), "assert", "records >= 4", "open"},
 		{producer, afterUntil, twoUnanswered(2), "assert", "records >= 5", Failed},
 		{producer, afterUntil, twoUnanswered(2), "assert", "records <= 3", Passed},
-		{producer + ", every: 1h", afterUntil, twoUnanswered(0), "assert", "dropped = 0", Passed},
+		{producer + ", every: 10s", afterUntil, twoUnanswered(0), "assert", "dropped = 0", Passed},
 
 		{javaApp, afterUntil, lateApp, "assert", "working = 0", "open"},
 		{javaApp, afterUntil, lateApp, "assert", "working = 1", "open"},
@@ -271,11 +276,24 @@ func TestClientsWithoutAnOutcomeWhenTheEndStopsWaitingAreUnchecked(t *testing.T)
 	}
 }
 
-func TestAQueueBehindOverdueClientsSharesTheirFate(t *testing.T) {
-	tally := with(tallyOf(2, time.Minute), func(t *fleet.Tally) { t.NotDue = 7 })
-	g := ledgerInFlight(t, "parallel: 1", afterUntil, topology.Link{}, tally).Groups()[0]
-	if started, overdue := g.StartedClients(), g.overdue(); started != 10 || overdue != 8 {
-		t.Errorf("started, overdue = %d, %d, want 10 and 8", started, overdue)
+func TestClientsThatARateStartsWhileAnAssertWaitsDoNotCountAsStarted(t *testing.T) {
+	for group, want := range map[string]int{"rate: 1": 2, "parallel: 1": 9} {
+		l := ledgerInFlight(t, group, afterUntil, topology.Link{}, with(tallyOf(2), func(t *fleet.Tally) { t.NotDue = 7 }))
+		l.Add(Tallies{"a": tallyOf(9)}, time.Now())
+		if got := l.Groups()[0].StartedClients(); got != want {
+			t.Errorf("%s: StartedClients = %d, want %d", group, got, want)
+		}
+	}
+}
+
+func TestTheClientsThatAreLeftWhenARampIsOverAreAQueue(t *testing.T) {
+	for elapsed, want := range map[time.Duration]int{time.Second: 0, 10 * time.Second: 7} {
+		tally := with(tallyOf(2, 0), func(t *fleet.Tally) { t.NotDue = 7 })
+		l := ledgerInFlight(t, "rate: 1, parallel: 1", afterUntil, topology.Link{}, tally)
+		l.Add(Tallies{"a": tally}, time.Now().Add(elapsed))
+		if got := l.Groups()[0].flight.queued; got != want {
+			t.Errorf("after %v, %d are queued, want %d", elapsed, got, want)
+		}
 	}
 }
 

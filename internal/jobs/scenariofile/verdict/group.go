@@ -82,13 +82,14 @@ func (g *Group) running() int {
 	return g.Spec.Count - g.NotDue
 }
 
-// StartedClients returns how many clients of a running group have started, or are queued behind overdue ones whose fate
-// they would share.
+// StartedClients returns how many clients of a running group have started. Those that a rate has started since the
+// step's conditions were first judged count only if a bound has waited for a response to each.
 func (g *Group) StartedClients() int {
-	if g.Spec.App != nil {
-		return g.Spec.Count - g.NotDue
+	hasWaitedForAll := g.Requests && g.answers.complete
+	if g.progress.heldByRate > 0 && !hasWaitedForAll {
+		return g.Spec.Count - g.progress.heldByRate
 	}
-	return g.Connected + g.Waiting + g.GaveUp + g.flight.stuck
+	return g.Spec.Count - g.NotDue
 }
 
 func (g *Group) behaves(b fleet.Behaviour) bool { return fleet.Behaviour(g.Spec.Behaviour) == b }

@@ -179,7 +179,7 @@ func (l *Ledger) Groups() Groups {
 
 			readAt:   l.readAt,
 			isTimed:  l.timed,
-			isHeldUp: l.timed && !l.waitEnd.IsZero() && l.isHeldUp(spec),
+			isHeldUp: l.isHeldUp(spec),
 		}
 		g.flight = l.flightOf(g)
 		if g.flight.total() > 0 {

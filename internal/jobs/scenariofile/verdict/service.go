@@ -33,7 +33,7 @@ func (g *Group) overdue() int {
 	case g.stalls():
 		return 0
 	}
-	return g.GaveUp + g.flight.overdue + g.flight.stuck
+	return g.GaveUp + g.flight.overdue
 }
 
 // healthMetric returns the metric that counts the group's served clients.
