@@ -46,7 +46,7 @@ func (c *speedCase) addSteps() {
 }
 
 // addChange connects the groups to a healthy broker, makes the change, and disconnects them so that they can meet it.
-// A change that is meant to keep clients out comes after the disconnect, because no condition expects that harm yet.
+// The change may also come after the disconnect.
 func (c *speedCase) addChange() {
 	var served []string
 	for _, group := range c.groups() {
@@ -55,7 +55,7 @@ func (c *speedCase) addChange() {
 	c.file.addStep(c.onAllGroups("connect"), mapIfSet("until", served...), c.timeout())
 
 	actions := []string{c.drawChangeAction(), c.onAllGroups("disconnect")}
-	if c.keepsOut {
+	if c.oneIn(3) {
 		slices.Reverse(actions)
 	}
 	for _, action := range actions {
