@@ -179,7 +179,7 @@ func (h earlyHolds) advice(conditions []topology.Check, last []verdict.CheckResu
 		hasOwnHint := verdict.Unmet{Condition: &conditions[i], Result: c}.Overshot()
 		if h[i] != "" && c.Outcome == verdict.Failed && !hasOwnHint {
 			lines = append(lines, fmt.Sprintf("%s %s held only while waiting for %s: if the lab is right, write the value "+
-				"that holds once they have connected, or give them a rate", c.Metric, c.Expected, h[i]))
+				"that holds once they have connected", c.Metric, c.Expected, h[i]))
 		}
 	}
 	return lines

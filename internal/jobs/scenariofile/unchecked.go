@@ -58,10 +58,15 @@ func (r *run) countStarted(isSelected func(*verdict.Group) bool) {
 func (r *run) unstarted() []string {
 	var lines []string
 	for i := range r.lab.Scenario.Clients {
-		if c := &r.lab.Scenario.Clients[i]; r.started[c.Name] < c.Count {
-			lines = append(lines, fmt.Sprintf("%d of %d clients of group %s, not started by the end",
-				c.Count-r.started[c.Name], c.Count, c.Name))
+		c := &r.lab.Scenario.Clients[i]
+		if r.started[c.Name] == c.Count {
+			continue
 		}
+		line := fmt.Sprintf("%d of %d clients of group %s, not started by the end", c.Count-r.started[c.Name], c.Count, c.Name)
+		if r.started[c.Name] > 0 && c.Rate == 0 && c.Parallel > 0 {
+			line += "; they were queued behind clients that waited for a connection, so raise or remove parallel"
+		}
+		lines = append(lines, line)
 	}
 	return lines
 }

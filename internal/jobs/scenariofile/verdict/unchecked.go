@@ -100,6 +100,8 @@ func (c *untriedChange) explain(g *Group, prefix string) (problem, remedy string
 	expected := cmp.Or(g.History.exclusion.condition, g.healthyCondition(prefix))
 	connect := fmt.Sprintf("{connect: GROUPS, %s}", expected)
 	switch state := c.state(); {
+	case g.stopped && state == awaitsRecovery:
+		return "it was disconnected before all its clients were seen unharmed", "add the step " + connect
 	case g.stopped:
 		return "it is disconnected, and has not tried the change", "add the step " + connect
 	case state == awaitsReconnect:
