@@ -156,7 +156,7 @@ func (r *run) all(ctx context.Context) (verdict.Outcome, string) {
 		r.markStep(ctx, result, began)
 		r.Result.Steps = append(r.Result.Steps, *result)
 		r.attachStep(result)
-		r.countStarted(func(g *verdict.Group) bool { return !g.IsStopped() })
+		r.countStarted()
 		r.watcher.StepEnded(result)
 		if result.Outcome != verdict.Passed {
 			return result.Outcome, result.Message

@@ -221,6 +221,6 @@ func (r *run) awaitFlight(ctx context.Context, groups []string, progress func(st
 		return left == "", takeErr
 	})
 	r.ledger.Recheck()
-	r.countStarted(func(g *verdict.Group) bool { return g.Spec.Rate == 0 }) // no condition covers the rest of a ramp
+	r.countStarted()
 	return awaited, err
 }

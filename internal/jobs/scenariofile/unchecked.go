@@ -47,10 +47,12 @@ func (r *run) awaitEvidence(ctx context.Context) error {
 	return err
 }
 
-// countStarted records how many clients of the selected groups have started. A later step may disconnect them.
-func (r *run) countStarted(isSelected func(*verdict.Group) bool) {
-	for _, g := range r.groups().Where(isSelected) {
-		r.started[g.Spec.Name] = max(r.started[g.Spec.Name], g.StartedClients())
+// countStarted records how many clients have started. A later step may disconnect them.
+func (r *run) countStarted() {
+	for _, g := range r.groups() {
+		if !g.IsStopped() {
+			r.started[g.Spec.Name] = max(r.started[g.Spec.Name], g.StartedClients())
+		}
 	}
 }
 

@@ -159,6 +159,7 @@ func (l *Ledger) Pass(results []CheckResult) {
 			passedResults = append(passedResults, results[i])
 		}
 	}
+	l.extendRamps()
 	l.forgetTried(passed)
 	l.judgeHarms(passed, passedResults)
 	l.judgeAnswers(passed)

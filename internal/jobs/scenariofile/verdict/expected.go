@@ -16,7 +16,7 @@ import (
 // extends the step, which must not change what the other conditions say.
 type progress struct {
 	dueRequests int
-	heldByRate  int
+	heldByRate  int  // the clients that its rate had not started
 	isStarting  bool // its rate still held clients back, and none of the others was kept out
 }
 
@@ -30,6 +30,17 @@ func (l *Ledger) EndWait() {
 			p.isStarting = g.overdue() == 0
 		}
 		l.progress[g.Spec.Name] = p
+	}
+}
+
+// extendRamps counts the clients that a rate has started during an assert, if that has waited for the whole group.
+func (l *Ledger) extendRamps() {
+	for _, g := range l.Groups() {
+		hasAllResponses := g.Requests && g.answers.complete
+		if g.progress.heldByRate > 0 && (hasAllResponses || g.fillsBrokersInTurn()) {
+			g.progress.heldByRate = g.NotDue
+			l.progress[g.Spec.Name] = g.progress
+		}
 	}
 }
 

@@ -83,9 +83,10 @@ func (q *evaluation) wideningBy(g *Group, isFalse bool) widening {
 	f := g.flight
 	hasValue := q.observed.Low > 0 && !isFalse
 	// A rate or a lifetime would go on during the wait, and move the value past the moment that the file is about.
-	movesOn := f.isRamping || g.Spec.Lifetime > 0 && g.isTimed
+	isChurning := g.Spec.Lifetime > 0 && g.Spec.Lifetime <= g.History.RanFor()+SettleTime
+	movesOn := f.isRamping || isChurning && g.isTimed
 	if g.isHeldUp || hasValue && movesOn {
-		f = flight{later: f.later + f.unanswered}
+		f = flight{later: f.later + g.awaitingResponse(f)}
 	}
 	opening := f.arriving() // the clients that may still open connections
 	perClient := 1.0

@@ -113,6 +113,11 @@ func TestAConditionWaitsOnlyIfClientsInFlightCouldChangeIt(t *testing.T) {
 	})
 	lateApp := with(tallyOf(0, 0), func(t *fleet.Tally) { t.Health.Waits = []time.Duration{time.Second} })
 	overRate := with(twoConnecting(), func(t *fleet.Tally) { t.Counts[fleet.CountAttempts] = 99 })
+	unservedOverRate := with(twoConnecting(), func(t *fleet.Tally) {
+		t.Requests = true
+		t.Health.Unserved = 2
+		t.Counts[fleet.CountAttempts] = 99
+	})
 	const ipRate = "{quota: {connection_creation_rate: 1, ip: "
 	const lowRate = "{config: {b: {max.connection.creation.rate: 1}}, for: 1s}"
 	for _, c := range []struct {
@@ -149,6 +154,8 @@ func TestAConditionWaitsOnlyIfClientsInFlightCouldChangeIt(t *testing.T) {
 		{"from: 10.1.0.7", ipRate + "10.1.0.8}, for: 1s}", overRate, "assert", "connected = 2", "open"},
 		{"", "{for: 1s}", overRate, "assert", "attempts <= 99", Passed},
 		{"lifetime: 1s", "{for: 1s}", twoConnecting(), "assert", "connected <= 3", Passed},
+		{"lifetime: 1h", "{for: 1s}", twoConnecting(), "assert", "connected <= 3", "open"},
+		{producer, lowRate, unservedOverRate, "assert", "denied = 0", "open"},
 
 		{"parallel: 1", afterUntil, queue(0), "assert", "connected <= 9", "open"},
 		{"parallel: 1", afterUntil, queue(0), "assert", "refused < 50%", "open"},
@@ -277,9 +284,11 @@ func TestClientsWithoutAnOutcomeWhenTheEndStopsWaitingAreUnchecked(t *testing.T)
 }
 
 func TestClientsThatARateStartsWhileAnAssertWaitsDoNotCountAsStarted(t *testing.T) {
-	for group, want := range map[string]int{"rate: 1": 2, "parallel: 1": 9} {
+	for group, want := range map[string]int{"rate: 1": 2, "parallel: 1": 9, "rate: 1, order: by-broker": 9} {
 		l := ledgerInFlight(t, group, afterUntil, topology.Link{}, with(tallyOf(2), func(t *fleet.Tally) { t.NotDue = 7 }))
+		l.plan.Group("a").To = slices.Repeat(l.plan.Group("a").To, 2)
 		l.Add(Tallies{"a": tallyOf(9)}, time.Now())
+		l.Pass([]CheckResult{{Outcome: Passed}})
 		if got := l.Groups()[0].StartedClients(); got != want {
 			t.Errorf("%s: StartedClients = %d, want %d", group, got, want)
 		}

@@ -83,14 +83,8 @@ func (g *Group) running() int {
 }
 
 // StartedClients returns how many clients of a running group have started. Those that a rate has started since the
-// step's conditions were first judged count only if a bound has waited for a response to each.
-func (g *Group) StartedClients() int {
-	hasWaitedForAll := g.Requests && g.answers.complete
-	if g.progress.heldByRate > 0 && !hasWaitedForAll {
-		return g.Spec.Count - g.progress.heldByRate
-	}
-	return g.Spec.Count - g.NotDue
-}
+// step's conditions were judged do not count.
+func (g *Group) StartedClients() int { return g.Spec.Count - max(g.NotDue, g.progress.heldByRate) }
 
 func (g *Group) behaves(b fleet.Behaviour) bool { return fleet.Behaviour(g.Spec.Behaviour) == b }
 
