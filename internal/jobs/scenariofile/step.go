@@ -1,6 +1,7 @@
 package scenariofile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,15 +23,13 @@ const (
 
 func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 	r.step = &StepResult{Number: s.Number, Name: s.Name, Line: s.At.Line, Change: s.Change(), Checks: []verdict.CheckResult{}}
-	err := r.awaitBeforeDisconnect(ctx, s)
+	waitErr := r.awaitBeforeDisconnect(ctx, s)
 	began := time.Now()
 	r.planned = s
 	r.markStart(began)
 	r.progress(s.Name)
 	r.resetCPU(ctx)
-	if before := r.ledger.Begin(s); err == nil {
-		err = r.perform(ctx, s, before)
-	}
+	err := cmp.Or(waitErr, r.perform(ctx, s, r.ledger.Begin(s)))
 	r.step.Seconds = time.Since(began).Seconds()
 	cpuWait, cpuShortage := r.measureCPU(ctx)
 	r.ledger.NoteCPUWait(cpuWait)

@@ -78,16 +78,22 @@ func (q *evaluation) widened(w widening) condition.Observation {
 	return condition.Between(percent(low), percent(high), "")
 }
 
-// wideningBy returns how a group widens the metric. isFalse says whether the condition is false without that.
-func (q *evaluation) wideningBy(g *Group, isFalse bool) widening {
-	f := g.flight
-	hasValue := q.observed.Low > 0 && !isFalse
+// awaitedFlight returns the group's clients in flight, as far as a condition may wait for them. hasValue says whether
+// the condition holds at a value above 0.
+func (g *Group) awaitedFlight(hasValue bool) flight {
 	// A rate or a lifetime would go on during the wait, and move the value past the moment that the file is about.
 	isChurning := g.Spec.Lifetime > 0 && g.Spec.Lifetime <= g.History.RanFor()+SettleTime
-	movesOn := f.isRamping || isChurning && g.isTimed
+	movesOn := g.flight.isRamping || isChurning && g.isTimed
 	if g.isHeldUp || hasValue && movesOn {
-		f = flight{later: f.later + g.awaitingResponse(f)}
+		return flight{later: g.flight.later + g.awaitingResponse(g.flight)}
 	}
+	return g.flight
+}
+
+// wideningBy returns how a group widens the metric. isFalse says whether the condition is false without that.
+func (q *evaluation) wideningBy(g *Group, isFalse bool) widening {
+	hasValue := q.observed.Low > 0 && !isFalse
+	f := g.awaitedFlight(hasValue)
 	opening := f.arriving() // the clients that may still open connections
 	perClient := 1.0
 	if g.Spec.App != nil {
