@@ -97,9 +97,6 @@ func newSpeedCase(seed uint64, harmful, slowed bool) *speedCase {
 	c.bystander = c.drawGroup("billing", speedOffice, "bob", gateClients)
 	kind.draw(c)
 	c.addSubnetsAndClients()
-	if c.variant == variantWorkers {
-		c.addCrowd()
-	}
 	c.addSteps()
 	return c
 }

@@ -29,6 +29,9 @@ func (c *speedCase) addSteps() {
 	case c.deny != "":
 		c.file.acls = append(c.file.acls, c.deny)
 	}
+	if c.variant == variantWorkers { // after the change, which the crowd has to meet too
+		c.addCrowd()
+	}
 
 	// After a change, the broker may still count the connections that were just closed.
 	check := c.drawCheck(!hasChange && !c.hasApps())

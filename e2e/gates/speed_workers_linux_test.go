@@ -15,8 +15,8 @@ const (
 	speedCrowd       = 520
 )
 
-// addCrowd starts the scenario with a group that is too large for one process, so that all groups run in worker
-// processes. The crowd has its own brokers and subnet, and is gone before the other groups connect.
+// addCrowd adds a group that is too large for one process, so that all groups run in worker processes. The crowd has
+// its own brokers and subnet, and is gone before the step that checks the other groups.
 func (c *speedCase) addCrowd() {
 	broker := "{kind: broker}"
 	if len(c.file.acls) > 0 {
