@@ -55,6 +55,10 @@ steps: [%s]
 			clients: near + "z: {count: 2, from: far}",
 			steps:   "{connect: [a, z], until: {a.connected: 2}, assert: {z.connected: 2}}",
 		},
+		"first records are due after the until": {
+			clients: near + "z: {count: 3, from: far, app: java-producer, topic: t" + asBob + "}",
+			steps:   "{connect: [a, z], until: {a.connected: 2}, assert: {z.working: 100%}}",
+		},
 		"a login outlasts the last step": {
 			clients: near + "z: {count: 2, from: far" + asBob + "}",
 			steps:   "{connect: a, until: {connected: 2}}, {connect: z, for: 1s, assert: {dropped: 0}}",

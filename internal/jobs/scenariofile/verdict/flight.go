@@ -25,6 +25,8 @@ const (
 	setupRoundTrips = 10
 	// retransmissionTime is what TCP needs to repeat a lost SYN twice.
 	retransmissionTime = 3 * time.Second
+	// jvmWarmUp is what the Java client may need to load its classes for the first connection, on a busy machine.
+	jvmWarmUp = 5 * time.Second
 )
 
 // flight counts the clients of a group whose outcome is not known yet. The zero value has none.
@@ -60,6 +62,9 @@ func (l *Ledger) flightOf(g *Group) flight {
 		return f
 	}
 
+	if g.Spec.App != nil && !cutoff.IsZero() { // an application's wait begins only when its first request is due
+		cutoff = cutoff.Add(g.Round + allowance)
+	}
 	isCutOff := l.plan.IsCutOff(l.step.After, g.Spec)
 	sinceChange := l.readAt.Sub(latest(l.lastChange, l.lastDisconnect))
 	for _, wait := range waits {
@@ -125,6 +130,9 @@ func (l *Ledger) allowance(c *topology.Clients) time.Duration {
 			delay += retransmissionTime
 		}
 		longest = max(longest, delay)
+	}
+	if plan.IsReal(c) && c.App.Java() && !l.history(c.Name).Served {
+		longest += jvmWarmUp
 	}
 	return condition.Overdue + longest
 }

@@ -76,6 +76,7 @@ func TestAClientIsInFlightUntilItIsOverdueOnItsLink(t *testing.T) {
 		"with loss":                 {"", afterUntil, topology.Link{LossPercent: 1}, 4 * time.Second, 1},
 		"an application":            {javaApp, afterUntil, slow, 13 * time.Second, 1},
 		"an overdue application":    {javaApp, afterUntil, slow, 14 * time.Second, 0},
+		"a JVM that is starting":    {javaApp + ", real: true", "{until: {working: 1}}", topology.Link{}, 6 * time.Second, 1},
 		"on its way to a leader":    {producer, afterUntil, slow, 9 * time.Second, 1},
 		"stalling":                  {"behaviour: silent", afterUntil, topology.Link{}, time.Second, 1},
 		"after a change":            {"", "{config: {b: {max.connections: 9}}}", topology.Link{}, time.Minute, 1},
