@@ -112,10 +112,12 @@ func (f *Failure) SelectCauses(found []Finding) (causes, others []Cause) {
 
 // explains reports whether a finding can be why a check did not pass.
 func (f *Failure) explains(finding *Finding, u Unmet) bool {
+	isOutage := finding.Kind == CauseNode || finding.Kind == CauseNetwork
+	isGaugeTooHigh := u.Overshot() && !u.Condition.Metric.Counter
 	switch c := u.Condition; {
 	case finding.Kind == CauseAllow:
 		return u.ExpectsDenials() && f.Groups.coveredBy(c).lackDenials(finding, c)
-	case u.Overshot() && !c.Metric.Counter && (finding.Kind == CauseNode || finding.Kind == CauseNetwork):
+	case isOutage && isGaugeTooHigh:
 		return c.Metric.Name == "waiting" // an outage does not add connections
 	case c == nil, c.Metric.Prefix == condition.ProgramPrefix:
 		return len(finding.Groups) == 0 || finding.affectsAllClients()

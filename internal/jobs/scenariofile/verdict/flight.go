@@ -165,7 +165,8 @@ func latest(a, b time.Time) time.Time {
 // isTimed reports whether a step's conditions are about a moment that the file has chosen: the end of a "for", or a
 // fault. A step that only asserts has the moment of the step before it.
 func (l *Ledger) isTimed(s *plan.Step) bool {
-	isFault := s.Does.Ends && len(s.Programs) == 0 || s.Does.Pauses || s.Does.Disturbs
+	endsNode := s.Does.Ends && len(s.Programs) == 0
+	isFault := endsNode || s.Does.Pauses || s.Does.Disturbs
 	switch {
 	case len(s.Until) > 0:
 		return false

@@ -36,7 +36,8 @@ func upBy(clients int, each float64) widening {
 func (q *evaluation) openIfInFlight(r CheckResult) CheckResult {
 	isFalse := r.Outcome == Failed
 	isTimed := slices.ContainsFunc(q.groups, func(g *Group) bool { return g.isTimed })
-	if r.Final || isFalse && (q.isUntil || isTimed) {
+	staysFalse := isFalse && (q.isUntil || isTimed)
+	if r.Final || staysFalse {
 		return r
 	}
 	var sum widening
