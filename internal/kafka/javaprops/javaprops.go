@@ -34,10 +34,8 @@ type File struct {
 type Entry struct {
 	Key, Value string
 	Line       int // where the entry begins, counted from 1
-	// Joined is the key of the first line that looks like another entry, but that a backslash has made a part of this one.
-	Joined string
-	// Continued has the continuation lines, each without its indentation and backslash, and with a line feed.
-	Continued string
+	// Lines is Value with a line feed before each continuation line. It is "" for an entry of one line.
+	Lines string
 }
 
 // SyntaxError is content that Java refuses, or that is not ISO 8859-1 text.
@@ -106,7 +104,7 @@ func Parse(name string, content []byte) (*File, error) {
 			f.warn(line.number, label(key)+"given before at "+f.Where(key)+"; the last value is used")
 		}
 		f.lastIndex[key] = len(f.Entries)
-		f.Entries = append(f.Entries, Entry{Key: key, Value: value, Line: line.number, Joined: line.joined, Continued: string(line.continued)})
+		f.Entries = append(f.Entries, Entry{Key: key, Value: value, Line: line.number, Lines: line.valueLines(rawValue)})
 	}
 	return f, nil
 }

@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf16"
-	"unicode/utf8"
 )
 
 // blanks are the white space within a line.
@@ -14,10 +12,9 @@ const blanks = " \t\f"
 
 // logicalLine is a line joined with its continuation lines.
 type logicalLine struct {
-	number    int // the line number at which it starts, counted from 1
-	text      []byte
-	joined    string // see [Entry.Joined]
-	continued []byte // see [Entry.Continued]
+	number int // the line number at which it starts, counted from 1
+	text   []byte
+	breaks []int // the offsets in text at which the continuation lines begin
 }
 
 // logicalLines splits content as Java's Properties.LineReader does, without comments and blank lines.
@@ -38,11 +35,8 @@ func logicalLines(content []byte) []logicalLine {
 		if continues {
 			text = text[:len(text)-1]
 		}
-		if current.joined == "" {
-			current.joined = joinedKey(current.text, text)
-		}
 		if len(current.text) > 0 {
-			current.continued = append(append(current.continued, text...), '\n')
+			current.breaks = append(current.breaks, len(current.text))
 		}
 		current.text = append(current.text, text...)
 		if !continues || atEnd {
@@ -55,19 +49,23 @@ func logicalLines(content []byte) []logicalLine {
 	return lines
 }
 
-// joinedKey returns the key of a continuation line that looks like an entry of its own, or "". A value is continued on
-// purpose after a separator or a blank, so the text before the line must end in a letter or a digit.
-func joinedKey(before, line []byte) string {
-	last, _ := utf8.DecodeLastRune(before)
-	if !unicode.IsLetter(last) && !unicode.IsDigit(last) {
+// valueLines returns [Entry.Lines] for the value that ends the text.
+func (l logicalLine) valueLines(rawValue []byte) string {
+	if len(l.breaks) == 0 {
 		return ""
 	}
-	key, value := splitEntry(line)
-	isProperty := bytes.ContainsAny(key, "._") && Printable(string(key))
-	if !isProperty || len(value) == 0 {
-		return ""
+	var lines []string
+	start := len(l.text) - len(rawValue)
+	for _, end := range append(l.breaks, len(l.text)) {
+		if end < start {
+			continue
+		}
+		if line, ok := unescape(l.text[start:end]); ok { // otherwise the break is inside a \uXXXX
+			lines = append(lines, line)
+			start = end
+		}
 	}
-	return string(key)
+	return strings.Join(lines, "\n")
 }
 
 // cutLine takes one line, ended by LF, CR or CRLF, off content. atEnd tells that at most one byte follows the line's text.

@@ -138,7 +138,7 @@ func (m *image) set(key string, v container.Variable) {
 		if e.Key != "" {
 			m.Settings[e.Key] = Setting{
 				Value: e.Value, Where: place(v), Line: v.Line, Unknown: v.Unknown, FromDotEnv: v.FromDotEnv,
-				joined: e.Joined, continued: e.Continued,
+				lines: e.Lines,
 			}
 		}
 	}

@@ -55,7 +55,7 @@ type Setting struct {
 	IsImageDefault bool // no variable sets it: it is a default of Bitnami's image
 	FromDotEnv     bool // the value, or a part of it, is from a Compose project's .env
 
-	joined, continued string // see [javaprops.Entry]
+	lines string // see [javaprops.Entry]
 }
 
 // Options controls how a file is read.
@@ -165,7 +165,7 @@ func fromProperties(file *javaprops.File) *File {
 		where := fmt.Sprintf("%s:%d", file.Name, e.Line)
 		switch {
 		case e.Key != "":
-			f.Settings[e.Key] = Setting{Value: e.Value, Where: where, Line: e.Line, joined: e.Joined, continued: e.Continued}
+			f.Settings[e.Key] = Setting{Value: e.Value, Where: where, Line: e.Line, lines: e.Lines}
 		case strings.Trim(e.Value, "=: ") != "": // not just a ruler
 			f.warn(where, "a line without a key has no effect")
 		}

@@ -1,11 +1,13 @@
 package serverconfig
 
 import (
+	"cmp"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
@@ -33,10 +35,17 @@ func HasJoinedSecret(value string) bool {
 }
 
 var (
-	// continuedKey matches the start of a continuation line that may be a property.
-	continuedKey = regexp.MustCompile(`(?m)^[\w-]+\.[\w.-]+[=: \t]`)
-	// restOfListEntry matches what follows a name in a list: nothing, a number, a placeholder, or a port and ZooKeeper's path.
-	restOfListEntry = regexp.MustCompile(`\A(:(\d+|\$\{.*?\}|\d{4,5}/\S*))?\s*([,;]|\z)`)
+	// continuedProperty matches the start of a continuation line that looks like a property, and captures its key.
+	continuedProperty = regexp.MustCompile(`\n([A-Za-z][\w-]*(?:[._][\w-]+)+)[=: \t]`)
+	// restOfEntry matches what follows a name in any list: nothing, a listener's address, or its protocol.
+	restOfEntry = regexp.MustCompile(`\A(://|(\s*:\s*(?i:(SASL_)?(SSL|PLAINTEXT)))?\s*([,;]|\z))`)
+	// restOfHost matches what follows a host in a list: a number, a placeholder, or a port and ZooKeeper's path.
+	restOfHost = regexp.MustCompile(`\A\s*:\s*(\d+|\$\{.*?\}|\d{4,5}/\S*)\s*([,;]|\z)`)
+	// listOfHosts matches the configs whose entries begin with a host.
+	listOfHosts = regexp.MustCompile(`\.per\.ip\.overrides\z|\Azookeeper\.connect\z|bootstrap\.servers\z`)
+	// secretEnding matches a name whose last part is that of a secret, and not of a host.
+	secretEnding = regexp.MustCompile(`(?i)(passw(or)?d|passphrase|secret|credentials?|token|license|key|` +
+		`[._](pin|pwd?|pass|auth|jaas\.config|user\.info))\z`)
 )
 
 func isSecretName(key string) bool { return secretAssignment.MatchString(key + "=") }
@@ -46,8 +55,7 @@ func isSecretName(key string) bool { return secretAssignment.MatchString(key + "
 func (f *File) CutJoinedSecrets() {
 	for _, key := range slices.Sorted(maps.Keys(f.Settings)) {
 		s := f.Settings[key]
-		value := cutAfter(key, s.Value, append(s.joinedSecrets(key), s.joined, secretInText(key, s.Value)))
-		if value != s.Value {
+		if value := s.withoutJoinedValue(key); value != s.Value {
 			s.Value = value
 			f.Settings[key] = s
 			f.warn(s.Where, "%s: %s", key, strayBackslash)
@@ -55,50 +63,53 @@ func (f *File) CutJoinedSecrets() {
 	}
 }
 
-// joinedSecrets returns the keys of the continuation lines that are properties of secrets. A plugin's list may have
-// entries of that form, so only a broker's value is searched after a separator.
-func (s Setting) joinedSecrets(key string) []string {
-	var keys []string
-	if isSecretName(s.joined) {
-		keys = append(keys, s.joined)
-	}
-	if !IsBrokerKey(key) {
-		return keys
-	}
-	for _, at := range continuedKey.FindAllStringIndex(s.continued, -1) {
-		end := at[1] - 1 // before the separator
-		name := s.continued[at[0]:end]
-		if !restOfListEntry.MatchString(s.continued[end:]) && isSecretName(name) {
-			return append(keys, name)
-		}
-	}
-	return keys
-}
-
-// secretInText returns a value up to the end of a secret's key in it, or "". It needs no lines, which a variable lacks.
-func secretInText(key, value string) string {
-	if !IsBrokerKey(key) || !HasJoinedSecret(value) {
-		return ""
-	}
-	start := secretAssignment.FindStringIndex(value)[0]
-	return value[:start+strings.IndexAny(value[start:], "=: \t\n\f\r")]
-}
-
-// cutAfter ends the value of a key after the first of the joined keys. A secret's own value stays whole.
-func cutAfter(key, value string, joinedKeys []string) string {
-	end := len(value)
-	for _, joined := range joinedKeys {
-		if start := strings.Index(value, joined); joined != "" && start >= 0 {
-			end = min(end, start+len(joined))
-		}
-	}
-	if end == len(value) {
-		return value
-	}
+// withoutJoinedValue ends the value of a key after the key of the first property in it. A secret's own value stays whole.
+func (s Setting) withoutJoinedValue(key string) string {
 	config, isKafkas := kafkaconfig.Resolve(key)
 	isSecret := config.Sensitive() || !isKafkas && isSecretName(key)
 	if isSecret {
-		return value
+		return s.Value
 	}
-	return value[:end] + "=..."
+	lines := cmp.Or(s.lines, s.Value)
+	end := endOfJoinedKey(key, lines)
+	if end < 0 {
+		return s.Value
+	}
+	return strings.ReplaceAll(lines[:end], "\n", "") + "=..."
+}
+
+// endOfJoinedKey returns the offset after the first key of another property in the lines of a value, or -1. Such a key
+// begins a line. That of a secret is also found inside a line of a broker's config, because a shell or YAML may have
+// joined the lines of a variable.
+func endOfJoinedKey(key, lines string) int {
+	end := -1
+	for _, at := range continuedProperty.FindAllStringSubmatchIndex(lines, -1) {
+		if isProperty(key, lines[:at[0]], lines[at[2]:at[3]], lines[at[3]:]) {
+			end = at[3]
+			lines = lines[:at[0]]
+			break
+		}
+	}
+	if IsBrokerKey(key) && HasJoinedSecret(lines) {
+		start := secretAssignment.FindStringIndex(lines)[0]
+		return start + strings.IndexAny(lines[start:], "=: \t\n\f\r")
+	}
+	return end
+}
+
+// isProperty reports whether a continuation line of a key's value is another property. name begins that line.
+func isProperty(key, before, name, rest string) bool {
+	last, _ := utf8.DecodeLastRuneInString(before)
+	_, isKafkas := kafkaconfig.Resolve(key)
+	switch {
+	case unicode.IsLetter(last), unicode.IsDigit(last): // a value is continued on purpose after a separator or a blank
+		return strings.TrimSpace(rest) != ""
+	case restOfEntry.MatchString(rest):
+		return false
+	case listOfHosts.MatchString(key):
+		return !restOfHost.MatchString(rest) || secretEnding.MatchString(name)
+	case isKafkas, decidesAccess(key):
+		return strings.Contains(name, ".") || isSecretName(name)
+	}
+	return IsBrokerKey(key) && isSecretName(name) // a plugin's list may have entries of the form of a property
 }

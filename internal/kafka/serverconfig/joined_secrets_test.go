@@ -14,9 +14,10 @@ func TestAJoinedSecretIsCutAfterItsKey(t *testing.T) {
 		"max.connections.per.ip.overrides=10.0.0.1:5,", "max.connections.per.ip.overrides=10.0.0.1:5, ",
 		"super.users=User:a;", "super.users=User:a", "listeners=PLAINTEXT://:9092,", "listeners=PLAINTEXT://:9092",
 	} {
-		for _, key := range []string{"example.password", "tls.key", "confluent.license", "ssl.key.password"} {
+		for _, key := range []string{"example.password", "tls.key", "confluent.license", "ssl.key.password", "example.pin"} {
 			for _, rest := range []string{
-				"=MARKER", " = MARKER", ":MARKER", " MARKER", " : 1MARKER", ":/MARKER", ":42/MARKER", " 123456", ":\\\nMARKER", " \\\nMARKER",
+				"=MARKER", " = MARKER", ":MARKER", " MARKER", " : 1MARKER", ":/MARKER", ":42/MARKER", " 123456", ":123456",
+				":\\\nMARKER", " \\\nMARKER",
 			} {
 				text := "node.id=1\n" + line + "\\\n  " + key + rest + "\n"
 				file, err := serverconfig.Parse("f", []byte(text), serverconfig.Options{})
@@ -37,6 +38,27 @@ func TestAJoinedSecretIsCutAfterItsKey(t *testing.T) {
 	}
 }
 
+func TestAJoinedPropertyIsCutWhateverItsName(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{
+		"max.connections.per.ip.overrides=10.0.0.1:5,", "super.users=User:a;", "advertised.listeners=PLAINTEXT://a:9092, ",
+		"log.dirs=/a,", "log.dirs=", "zookeeper.connect=z:2181,", "max.connections=5",
+	} {
+		for _, rest := range []string{"=MARKER", ":MARKER", " MARKER", " : Bearer MARKER"} {
+			file, err := serverconfig.Parse("f", []byte("node.id=1\n"+line+"\\\n example.header"+rest), serverconfig.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			config, err := serverconfig.FromFile("f", file, nil)
+			file.CutJoinedSecrets()
+			key, _, _ := strings.Cut(line, "=")
+			if shown := fmt.Sprint(config, err, file.Settings[key].Value); strings.Contains(shown, "MARKER") {
+				t.Errorf("%q after %s is shown: %s", rest, line, shown)
+			}
+		}
+	}
+}
+
 func TestAJoinedSecretWithoutADotIsNoSuperUser(t *testing.T) {
 	t.Parallel()
 	config, err := serverconfig.Load(project(t, "f", "super.users=User:a\\\ndb_password: MARKER\n"), nil)
@@ -52,6 +74,10 @@ func TestAListEntryThatIsNamedLikeASecretIsNotCut(t *testing.T) {
 		"zookeeper.connect=zk1:2181,\\\n zk.secret.example.com:2181/kafka",
 		"controller.quorum.voters=1@a:9093,\\\n 2@b.token.example.com:9093",
 		"listener.security.protocol.map=INTERNAL:SSL,\\\n TOKEN:SASL_SSL",
+		"listener.security.protocol.map=\\\n SASL_SSL:SASL_SSL,\\\n MY_KEY : ssl",
+		"listeners=\\\n SASL_SSL://:9092,\\\n MY_KEY://:9093",
+		"controller.quorum.bootstrap.servers=\\\n a.example.com:9093,\\\n b.example.com:9093",
+		"ssl.cipher.suites=\\\n TLS_AES_128_GCM_SHA256 ,\\\n TLS_AES_256_GCM_SHA384",
 		"advertised.listeners=A://a:9092,\\\n TOKEN://b.token.example.com:9093",
 		"super.users=User:a;\\\n User:CN=vault.secret.example.com,OU=a,b.token team",
 		"metric.reporters=a.b.Reporter,\\\n com.example.TokenReporter , \\\n com.example.SecretReporter ",

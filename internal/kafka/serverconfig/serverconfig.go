@@ -82,8 +82,12 @@ func LoadService(path, service string, overrides []string) (*Config, error) {
 // FromFile is [Load] for a file that is already parsed.
 func FromFile(path string, file *File, overrides []string) (*Config, error) {
 	r := &reading{Config: &Config{Properties: map[string]string{}, locations: map[string]string{}, unknown: map[string]string{}}}
+	file = new(*file)
+	file.Settings = maps.Clone(file.Settings)
+	file.Warnings = slices.Clone(file.Warnings)
+	file.CutJoinedSecrets() // errors quote values
 	for key, s := range file.Settings {
-		r.Properties[key] = javaprops.Trim(cutAfter(key, s.Value, s.joinedSecrets(key))) // errors quote values
+		r.Properties[key] = javaprops.Trim(s.Value)
 		r.locations[key] = s.Where
 		r.unknown[key] = s.Unknown
 	}
