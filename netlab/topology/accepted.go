@@ -2,17 +2,26 @@ package topology
 
 import (
 	"reflect"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/goccy/go-yaml/ast"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
-const acceptedKey = "accepted"
+const (
+	acceptedKey        = "accepted"
+	acceptedVersionKey = "accepted-version"
+)
 
 // Accepted is a node's "accepted" key: the values of its config-file that the user has accepted without a test.
 type Accepted struct {
 	Values    map[string]string
 	At        Position            // of the key, which may be under "defaults"
 	Positions map[string]Position // of each entry
+	Version   int                 // of "accepted-version": 1 or 2
 }
 
 // decodeAccepted decodes an "accepted" key, in which variables are not replaced. A key without a value is an empty
@@ -34,8 +43,50 @@ func (r *resolver) resolveAccepted(path string, fileNode FileNode) *Accepted {
 	}
 	path += "." + acceptedKey
 	accepted := &Accepted{Values: toStringMap(fileNode.Accepted), At: r.position(path), Positions: map[string]Position{}}
+	accepted.Version = max(fileNode.AcceptedVersion, 1)
 	for key := range fileNode.Accepted {
 		accepted.Positions[key] = r.position(path + "." + key)
 	}
 	return accepted
+}
+
+// checkAcceptedKeys reports "accepted" and "accepted-version" where they can have no effect.
+func (r *resolver) checkAcceptedKeys(path string, fileNode FileNode) {
+	const latest = 2
+	versionPath := path + "." + acceptedVersionKey
+	version := fileNode.AcceptedVersion
+	switch {
+	case fileNode.ConfigFile == "" && fileNode.Accepted != nil:
+		r.errorAt(path+"."+acceptedKey, "accepted needs config-file")
+	case version == 0 && !r.isWritten(versionPath):
+	case version < 1 || version > latest:
+		r.errorAt(versionPath, "accepted-version is %d: want 1 or %d; a later version needs a later brokerlab", version, latest)
+	case fileNode.Accepted == nil:
+		r.errorAt(versionPath, "accepted-version needs accepted: add accepted: {}, and a run prints its lines")
+	}
+}
+
+// renameAdvice says how to edit a group whose listener was under the node's "accepted", and is no longer in its
+// config-file. It returns "" for any other name. current are the node's listeners for clients.
+func (n *Node) renameAdvice(name string, current []Listener) string {
+	if n.ConfigSource == nil || n.ConfigSource.Accepted == nil {
+		return ""
+	}
+	oldPorts := map[string]string{}
+	for _, entry := range kafkaconfig.SplitList(strings.ToUpper(n.ConfigSource.Accepted.Values["listeners"])) {
+		oldName, _, _ := strings.Cut(entry, "://")
+		oldPorts[oldName] = entry[strings.LastIndex(entry, ":")+1:]
+	}
+	oldPort, wasThere := oldPorts[strings.ToUpper(name)]
+	added := slices.DeleteFunc(slices.Clone(current), func(l Listener) bool { return oldPorts[l.Name] != "" })
+	if i := slices.IndexFunc(added, func(l Listener) bool { return strconv.Itoa(int(l.Port)) == oldPort }); i >= 0 {
+		added = added[i : i+1]
+	}
+	switch {
+	case !wasThere, len(added) > 1:
+		return ""
+	case len(added) == 0:
+		return ": if it was removed on purpose, delete this group, also from the steps"
+	}
+	return ": if it was renamed, change this line to listener: " + added[0].Name
 }

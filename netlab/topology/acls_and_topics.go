@@ -72,7 +72,10 @@ func (r *resolver) resolveTopics(f *File) []Topic {
 		if t.Partitions < 0 || t.Partitions > maxPartitions {
 			r.errorAt(path+".partitions", "partitions is %d: want 1 to %d", t.Partitions, maxPartitions)
 		}
-		topics = append(topics, Topic{name, max(t.Partitions, 1)})
+		if t.CleanupPolicy != "" && t.CleanupPolicy != "delete" {
+			r.errorAt(path+".cleanup-policy", "cleanup-policy is %.40q: want delete, or no key", t.CleanupPolicy)
+		}
+		topics = append(topics, Topic{Name: name, Partitions: max(t.Partitions, 1), CleanupPolicy: t.CleanupPolicy})
 	}
 	return topics
 }

@@ -20,9 +20,7 @@ func (r *resolver) resolveConfig(path string, fileNode FileNode, node *Node) {
 	if fileNode.ConfigFile == "" && fileNode.ConfigService != "" {
 		r.errorAt(path+".config-service", "config-service needs config-file")
 	}
-	if fileNode.ConfigFile == "" && fileNode.Accepted != nil {
-		r.errorAt(path+"."+acceptedKey, "accepted needs config-file")
-	}
+	r.checkAcceptedKeys(path, fileNode)
 	if fileNode.ConfigFile == "" && len(fileNode.Config) == 0 {
 		return
 	}
@@ -33,6 +31,7 @@ func (r *resolver) resolveConfig(path string, fileNode FileNode, node *Node) {
 	if fileNode.ConfigFile != "" {
 		if err := r.readConfigFile(fileNode, node); err != nil {
 			r.errorAt(path+".config-file", "read properties: %v", err)
+			r.lacksListeners = true
 		}
 	}
 	for key, value := range fileNode.Config {
@@ -105,6 +104,9 @@ func (r *resolver) readConfigFile(fileNode FileNode, node *Node) error {
 func labSupplies(key, value string) bool {
 	if key == "listeners" {
 		return serverconfig.WithoutHostPlaceholders(value) != value
+	}
+	if keyclass.Of(key) == keyclass.Tuning {
+		return true // it takes the default
 	}
 	class := keyclass.Of(key).Class()
 	selectsListeners := key == "controller.listener.names"

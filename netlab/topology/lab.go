@@ -177,6 +177,8 @@ type TLS struct {
 type Topic struct {
 	Name       string `json:"name"`
 	Partitions int    `json:"partitions"`
+	// CleanupPolicy is the topic's cleanup.policy, or "" for the broker's default.
+	CleanupPolicy string `json:"cleanupPolicy,omitempty"`
 }
 
 // Resource is the resource of an ACL or an expectation. Type is spelled as in Kafka's ResourceType enum.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,6 +39,26 @@ func LoadWith(path string, vars map[string]string) (*Lab, error) {
 		return nil, fmt.Errorf("read lab file: %w", err)
 	}
 	return parseWith(path, text, vars, nil)
+}
+
+// LoadNodes is like [LoadWith], but leaves out the clients and steps. It gives the nodes of a scenario whose groups no
+// longer fit their config-file.
+func LoadNodes(path string, vars map[string]string) (*Lab, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("read lab file: %w", err)
+	}
+	file, r := decodeFile(path, text, vars)
+	if file == nil {
+		return nil, r.err()
+	}
+	file.Clients = nil
+	file.Steps = nil
+	lab := file.resolve(r, filepath.Dir(path))
+	if err := r.err(); err != nil {
+		return nil, err
+	}
+	return lab, nil
 }
 
 // Parse parses and resolves the text of a lab file. path is the file name in error messages, and relative paths in the
@@ -163,6 +184,9 @@ func parseYAML(text []byte) (root ast.Node, err error) {
 	return root, nil
 }
 
+// propertyLine matches the start of a line of server.properties.
+var propertyLine = regexp.MustCompile(`\A[\w.-]+ *=`)
+
 // reportSyntaxError reports an error of the YAML parser, at the position that the parser gives.
 func (r *reporter) reportSyntaxError(err error) {
 	var yamlErr yaml.Error
@@ -176,6 +200,9 @@ func (r *reporter) reportSyntaxError(err error) {
 		}
 		if strings.Contains(message, "'\t'") {
 			message = "found a tab, which YAML does not allow here: indent nested keys with spaces"
+		}
+		if propertyLine.MatchString(yamlErr.GetToken().Value) {
+			message = "YAML has no KEY=VALUE: write KEY: VALUE, with a space after the colon"
 		}
 		r.errorAt("syntax", "%s", message)
 		return

@@ -72,6 +72,9 @@ func (f *File) resolve(r *reporter, dir string) *Lab {
 	lab.ACLPositions = append(lab.ACLPositions, omittedPositions...)
 	lab.OmittedACLFile = res.resolveSideFile("omitted-acl-file", f.OmittedACLFile)
 	lab.Notes = f.Notes
+	if res.lacksListeners { // the rest would be judged by listeners that are not the file's
+		return lab
+	}
 	lab.Expect = res.resolveExpectations(f, lab)
 	lab.Scenario = res.resolveScenario(f.Clients, f.Steps, lab)
 	res.checkHostNames(lab)
@@ -86,6 +89,7 @@ type resolver struct {
 	claimed          prefixTable
 	exposedBy        map[Port]string
 	generatedSubnets map[string][]Subnet // maps a key under "subnets" to the subnets that its "count" has generated
+	lacksListeners   bool                // those of a config-file could not be read, which has been reported
 }
 
 // naturalKeys returns the keys of m in the order of [compareNatural].
@@ -431,7 +435,8 @@ func (r *resolver) resolveServerKeys(path string, fileNode FileNode, node *Node)
 	for _, text := range listenerTexts {
 		l, err := parseListener(strings.TrimSpace(text), protocols)
 		if err != nil {
-			r.errorAt(keyPath, "%v", err)
+			r.errorAt(keyPath, "%v%s", err, node.originOf("listeners"))
+			r.lacksListeners = r.lacksListeners || fileNode.ConfigFile != ""
 			continue
 		}
 		if listenerNames[l.Name] {
@@ -452,7 +457,7 @@ func (r *resolver) resolveExecNode(path string, fileNode FileNode, node *Node) {
 	r.refuseKeys(path, "exec", kafkaOnlyKeys(fileNode), map[string]bool{
 		"logs": len(fileNode.Logs) > 0, "cluster": fileNode.Cluster != "", "config": len(fileNode.Config) > 0,
 		"config-file": fileNode.ConfigFile != "", "config-service": fileNode.ConfigService != "",
-		"listeners": len(fileNode.Listeners) > 0, acceptedKey: fileNode.Accepted != nil,
+		"listeners": len(fileNode.Listeners) > 0, acceptedKey: fileNode.Accepted != nil, acceptedVersionKey: fileNode.AcceptedVersion != 0,
 	})
 	if len(fileNode.Cmd) == 0 || fileNode.Cmd[0] == "" {
 		r.errorAt(path, "cmd is missing: the program that the node runs")

@@ -159,6 +159,7 @@ func (r *resolver) resolveClientTargets(path string, f *FileClients, group *Clie
 // empty. Controller listeners do not count. If there is none, it reports a problem and returns false.
 func (r *resolver) findClientListener(path, name string, broker *Node) (Listener, bool) {
 	var listenerNames []string
+	var others []Listener
 	controllers := serverconfig.ControllerNames(broker.Config)
 	for _, l := range broker.Listeners {
 		if slices.Contains(controllers, l.Name) {
@@ -168,9 +169,11 @@ func (r *resolver) findClientListener(path, name string, broker *Node) (Listener
 			return l, true
 		}
 		listenerNames = append(listenerNames, l.Name)
+		others = append(others, l)
 	}
+	advice := cmp.Or(broker.renameAdvice(name, others), suggest(strings.ToUpper(name), listenerNames))
 	r.errorAt(path+".listener", "node %s has no listener %.100q%s%s",
-		broker.Name, name, suggest(strings.ToUpper(name), listenerNames), broker.originOf("listeners"))
+		broker.Name, name, advice, broker.originOf("listeners"))
 	return Listener{}, false
 }
 

@@ -256,7 +256,7 @@ acls:
 expect:
 - {principal: "User:alice", from: 10.1.0.7, resource: "Topic:orders", listener: ssl, operations: {Read: allow 1, DescribeConfigs: DENY}}
 `)
-	if diff := cmp.Diff([]Topic{{"a.b", 3}, {"orders", 1}}, lab.Topics); diff != "" {
+	if diff := cmp.Diff([]Topic{{Name: "a.b", Partitions: 3}, {Name: "orders", Partitions: 1}}, lab.Topics); diff != "" {
 		t.Errorf("topics (-want +got):\n%s", diff)
 	}
 	orders := Resource{"TOPIC", "orders"}

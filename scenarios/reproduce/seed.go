@@ -175,6 +175,9 @@ func seedTopics(ctx context.Context, client *kgo.Client, topics []topology.Topic
 		topic.Topic = t.Name
 		topic.NumPartitions = int32(t.Partitions)
 		topic.ReplicationFactor = defaultReplication
+		if t.CleanupPolicy != "" {
+			topic.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: new(t.CleanupPolicy)}}
+		}
 		req.Topics = append(req.Topics, topic)
 	}
 	resp, err := req.RequestWith(ctx, client)

@@ -67,6 +67,7 @@ func New(file *inputs.Variant, o Options) (*Scenario, error) {
 	s.Result = Result{File: file.File, Name: p.Lab.Name, Target: title(p), Outcome: verdict.Inconclusive, Steps: []StepResult{}}
 	s.Result.Untested = p.Untested
 	s.Result.Mistakes = p.Mistakes
+	s.Result.IdleListeners = p.IdleListeners
 	s.Result.StepsInFile = len(p.Steps)
 	s.Result.label = slices.Concat(file.Vars.Label, o.Set.Label)
 	s.Result.Vars = file.Vars.Configs.Shown().Map()

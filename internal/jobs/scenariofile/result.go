@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gateclients"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/mistakes"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
@@ -30,6 +31,8 @@ type Result struct {
 	// Untested lists what the run does not show about the config-files, and Mistakes what is wrong with them.
 	labconfig.Untested
 	Mistakes mistakes.List `json:"mistakes,omitempty"`
+	// IdleListeners are the listeners of the config-files that have no clients.
+	IdleListeners gateclients.IdleListeners `json:"listenersWithoutClients,omitempty"`
 	// AfterLastChange says how long the clients ran after the last change, if all steps passed.
 	AfterLastChange *verdict.Reach `json:"afterLastChange,omitempty"`
 	// Repeated is set if this is a second run, with libraries in place of models that could not decide the first.

@@ -36,6 +36,9 @@ func countServices(own *container.Service, services []container.Service) Setting
 		}
 		total += replicas
 		count.FromDotEnv = count.FromDotEnv || s.Replicas.FromDotEnv
+		if s.Replicas.Template != "" {
+			count.Template = container.Placeholder
+		}
 	}
 	count.Value = strconv.Itoa(total)
 	return count

@@ -100,7 +100,7 @@ func isBroker(s *container.Service) bool {
 		if key == keyRoles {
 			roles = strings.TrimSpace(v.Value)
 		}
-		broker = broker || decidesAccess(key) || slices.Contains([]string{keyRoles, keyAdvertised, "advertised.host.name"}, key)
+		broker = broker || decidesAccess(key) || slices.Contains([]string{keyRoles, keyAdvertised, keyAdvertisedHost}, key)
 	}
 	return broker && roles != "controller"
 }
@@ -125,6 +125,7 @@ func fromService(name string, s *container.Service, warnings []string, o Options
 		return nil, err
 	}
 	f.Warnings, f.Release = append(warnings, f.Warnings...), imageRelease(s.Image)
+	f.hasLatestImage = latestImage.MatchString(s.Image.Value)
 	switch {
 	case s.Built:
 		f.warnIncomplete(where, `it has "build:", and the image that it builds may have other settings`)

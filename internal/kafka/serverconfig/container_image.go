@@ -18,6 +18,10 @@ var (
 	// apacheImage matches the images that map names as Apache's does.
 	apacheImage  = regexp.MustCompile(`(^|/)(apache/kafka(-native)?|cp-(enterprise-)?kafka|cp-server|confluent-local)([:@]|$)`)
 	bitnamiImage = regexp.MustCompile(`(^|/)bitnami\w*/kafka([:@]|$)`)
+	// nativeImage matches the image without a JVM.
+	nativeImage = regexp.MustCompile(`kafka-native([:@]|$)`)
+	// latestImage matches the images that follow Kafka's releases, without a version.
+	latestImage = regexp.MustCompile(`(^|/)(apache/kafka(-native)?|bitnami\w*/kafka|cp-kafka|cp-server)(:latest)?$`)
 	// notProperty matches the variables for the JVM and the image's scripts.
 	notProperty = regexp.MustCompile(`\AKAFKA_(\w*OPTS|VERSION|HOME|JMX_\w+|(TOOLS_)?LOG4J_\w+|SSL_\w+_(FILENAME|CREDENTIALS))\z`)
 	jaasOption  = regexp.MustCompile(`-Djava\.security\.auth\.login\.config==?(\S+)`)
@@ -112,6 +116,10 @@ func fromContainer(s *container.Service, where string, o Options) (*File, error)
 	}
 	m.JavaOptions = m.variables["KAFKA_OPTS"].Value
 	m.resources = containerResources(s)
+	m.fields = networkFields(s)
+	if !nativeImage.MatchString(s.Image.Value) {
+		m.refusals = heapRefusals(heapSizesOf(s.Variables))
+	}
 	m.checkListenerNames()
 	m.useHostPaths()
 	return m.File, errors.Join(m.problems...)
@@ -138,7 +146,7 @@ func (m *image) set(key string, v container.Variable) {
 		if e.Key != "" {
 			m.Settings[e.Key] = Setting{
 				Value: e.Value, Where: place(v), Line: v.Line, Unknown: v.Unknown, FromDotEnv: v.FromDotEnv,
-				lines: e.Lines,
+				Template: templateOf(e.Key, key, v), lines: e.Lines,
 			}
 		}
 	}
@@ -156,6 +164,18 @@ func (m *image) set(key string, v container.Variable) {
 			m.warn(place(v), "%s", why)
 		}
 	}
+}
+
+// templateOf returns the [Setting.Template] of one of the properties that the line key=value of a variable gives.
+func templateOf(property, key string, v container.Variable) string {
+	if v.Template == "" {
+		return ""
+	}
+	file, err := javaprops.Parse(v.File, []byte(key+"="+v.Template))
+	if err != nil {
+		return container.Placeholder
+	}
+	return cmp.Or(file.Map()[property], container.Placeholder)
 }
 
 // derive sets a property that the image makes of a variable, if that is given.
@@ -181,6 +201,7 @@ func (m *image) apache(names []string) {
 	advertised := m.Settings[keyAdvertised]
 	if m.value(keyListeners) == "" && advertised.Value != "" {
 		derived := advertised
+		derived.Template = listenerHost.ReplaceAllString(derived.Template, "://0.0.0.0:")
 		if derived.Value = listenerHost.ReplaceAllString(derived.Value, "://0.0.0.0:"); !strings.Contains(derived.Value, container.Placeholder) {
 			derived.Unknown = ""
 		}

@@ -23,7 +23,7 @@ const (
 )
 
 // Deployment returns what a file states beside the broker's configs: its heap, its limit of file descriptors, the number
-// of brokers in its cluster, and Strimzi's quotas, addresses, and fields of authentication and authorization.
+// of brokers in its cluster, and Strimzi's quotas.
 func (f *File) Deployment() map[string]Setting {
 	descriptors := f.resources.Descriptors
 	all := map[string]Setting{
@@ -32,7 +32,14 @@ func (f *File) Deployment() map[string]Setting {
 		BrokersKey: f.brokers,
 		QuotasKey:  f.quotas,
 	}
-	maps.Copy(all, f.strimziFields)
+	return withoutEmpty(all)
+}
+
+// StrimziSummary returns the addresses of Strimzi's listeners, and the scalar fields of authentication and authorization.
+// Gates of the first version store them, in place of [File.Fields].
+func (f *File) StrimziSummary() map[string]Setting { return withoutEmpty(maps.Clone(f.strimziSummary)) }
+
+func withoutEmpty(all map[string]Setting) map[string]Setting {
 	maps.DeleteFunc(all, func(_ string, s Setting) bool { return s.Value == "" })
 	return all
 }
@@ -62,6 +69,7 @@ func (f *File) heap() Setting {
 	case r.heapPercent > 0:
 		r.Heap.Source = r.Memory.Source
 		r.Heap.fromDotEnv = r.Memory.fromDotEnv
+		r.Heap.hasVariable = r.Memory.hasVariable
 	}
 	return f.limitSetting(r.Heap, exactSize(r.Heap.Value))
 }
@@ -73,7 +81,11 @@ func (f *File) limitSetting(l Limit, text string) Setting {
 	case l.Value == 0:
 		return Setting{}
 	}
-	return Setting{Value: text, Where: l.Source, FromDotEnv: l.fromDotEnv}
+	s := Setting{Value: text, Where: l.Source, FromDotEnv: l.fromDotEnv}
+	if l.hasVariable {
+		s.Template = container.Placeholder
+	}
+	return s
 }
 
 // exactSize formats bytes as -Xmx takes them, in the largest unit that loses nothing.
@@ -91,7 +103,7 @@ func (s *strimzi) readFields(prefix string, n yaml.Node, except ...string) {
 	fields := s.mapping(n)
 	for name := range fields {
 		if !slices.Contains(except, name) {
-			s.strimziFields[prefix+name] = Setting{Value: s.get(fields[name]).Value, Where: s.where(fields[name])}
+			s.strimziSummary[prefix+name] = Setting{Value: s.get(fields[name]).Value, Where: s.where(fields[name])}
 		}
 	}
 }
@@ -117,7 +129,7 @@ func (s *strimzi) readAddresses(key string, configuration yaml.Node) {
 	}
 	slices.Sort(entries)
 	value := strings.ReplaceAll(strings.Join(entries, ","), masked, container.Placeholder)
-	s.strimziFields[key] = Setting{Value: value, Where: s.where(configuration)}
+	s.strimziSummary[key] = Setting{Value: value, Where: s.where(configuration)}
 }
 
 // readQuotas writes the fields of spec.kafka.quotas on one line, sorted by name.

@@ -1,6 +1,7 @@
 package serverconfig
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -32,7 +33,10 @@ type File struct {
 	incomplete       string             // see [WhyIncomplete]
 	hasImageDefaults bool               // the image has defaults that are not Kafka's, and that Settings lacks
 	brokers, quotas  Setting            // see [File.Deployment]
-	strimziFields    map[string]Setting // likewise
+	strimziSummary   map[string]Setting // see [File.StrimziSummary]
+	fields           map[string]*Field  // see [File.Fields]
+	refusals         []Refusal
+	hasLatestImage   bool // the image is that of the latest Kafka release, by its tag or for lack of one
 }
 
 // Release is the Apache Kafka release that a file names. Its fields may be empty, or placeholders.
@@ -51,11 +55,22 @@ type Setting struct {
 	Where   string // "file:line"
 	Line    int
 	Unknown string // why the value is not known, or ""
+	// Template is Value with ${...} for each variable that Compose replaces. It is "" if there is none.
+	Template string
+	// Spelling is the file's text of a value that Kubernetes or an older Kafka reads as Value, and otherwise "".
+	Spelling string
 
 	IsImageDefault bool // no variable sets it: it is a default of Bitnami's image
 	FromDotEnv     bool // the value, or a part of it, is from a Compose project's .env
 
 	lines string // see [javaprops.Entry]
+}
+
+// readAs returns the setting with the value that its text stands for.
+func (s Setting) readAs(value string) Setting {
+	s.Spelling = cmp.Or(s.Spelling, s.Value)
+	s.Value = value
+	return s
 }
 
 // Options controls how a file is read.
@@ -99,6 +114,7 @@ func Parse(name string, content []byte, o Options) (*File, error) {
 	f, err := parseAnyFormat(name, content, o)
 	if f != nil {
 		f.Name = name
+		f.dropEmptyEntries()
 	}
 	return f, err
 }

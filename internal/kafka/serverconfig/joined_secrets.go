@@ -56,7 +56,7 @@ func (f *File) CutJoinedSecrets() {
 	for _, key := range slices.Sorted(maps.Keys(f.Settings)) {
 		s := f.Settings[key]
 		if value := s.withoutJoinedValue(key); value != s.Value {
-			s.Value = value
+			s = Setting{Value: value, Where: s.Where, Line: s.Line, Unknown: s.Unknown}
 			f.Settings[key] = s
 			f.warn(s.Where, "%s: %s", key, strayBackslash)
 		}

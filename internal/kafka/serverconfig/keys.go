@@ -34,10 +34,11 @@ const (
 )
 
 const (
-	keyRoles       = "process.roles"
-	keyAdvertised  = "advertised.listeners"
-	keyInterBroker = "inter.broker.listener.name"
-	keyBuilder     = "principal.builder.class"
+	keyRoles          = "process.roles"
+	keyAdvertised     = "advertised.listeners"
+	keyInterBroker    = "inter.broker.listener.name"
+	keyAdvertisedHost = "advertised.host.name" // before Kafka 3
+	keyBuilder        = "principal.builder.class"
 )
 
 // perListener tells whether a property decides access and can have a listener's prefix.
@@ -89,7 +90,10 @@ func onlyBrokerKey(key string) bool {
 		"compression.", "connections.max.idle.ms", "request.timeout.ms", "fetch.max.bytes", "socket.connection.setup.",
 		"zookeeper.connect", "message.max.bytes", "errors.", "broker.rack", "queued.max.",
 	}
-	return perListener(key) || IsBrokerKey(key) && !slices.ContainsFunc(shared, func(p string) bool { return strings.HasPrefix(key, p) })
+	if perListener(key) || key == keyAdvertisedHost {
+		return true
+	}
+	return IsBrokerKey(key) && !slices.ContainsFunc(shared, func(p string) bool { return strings.HasPrefix(key, p) })
 }
 
 // checkKeys warns of keys that look as if they decided access, and that Kafka ignores.

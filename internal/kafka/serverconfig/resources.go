@@ -31,7 +31,7 @@ type Limit struct {
 	Source string // "file:line", or how Value follows from that line
 	Err    error  // why a stated limit is not known; it matters only to a caller that needs the limit
 
-	fromDotEnv bool
+	fromDotEnv, hasVariable bool
 }
 
 // ResourcesOf returns the limits that the file of a configuration states.
@@ -56,7 +56,7 @@ func parseLimit(v container.Variable, example string, parse func(string) (int64,
 	n, err := parse(v.Value)
 	switch {
 	case err == nil && n > 0:
-		return Limit{Value: n, Source: place(v), fromDotEnv: v.FromDotEnv}
+		return Limit{Value: n, Source: place(v), fromDotEnv: v.FromDotEnv, hasVariable: v.Template != ""}
 	case v.Unknown != "":
 		return unknownLimit(v, v.Unknown)
 	}
@@ -123,7 +123,7 @@ func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
 				size := v
 				size.Name = "-Xmx"
 				size.Value = match[1]
-				r.Heap = parseLimit(size, "512m", units.RAMInBytes)
+				r.Heap = parseLimit(size, "512m", parseJavaSize)
 			} else if value, found := strings.CutPrefix(option, "-XX:MaxRAMPercentage="); found {
 				percentage = value
 			} else if !strings.HasPrefix(option, "-XX:InitialRAMPercentage=") { // the largest heap caps that one

@@ -45,7 +45,7 @@ type strimzi struct {
 
 // parseStrimzi reads a Kafka resource among the documents of a file. It returns nil if there is none.
 func parseStrimzi(name, text string, o Options) (*File, error) {
-	s := &strimzi{File: &File{Settings: map[string]Setting{}, strimziFields: map[string]Setting{}}, name: name, compare: o.Compare}
+	s := &strimzi{File: &File{Settings: map[string]Setting{}, strimziSummary: map[string]Setting{}}, name: name, compare: o.Compare}
 	resources := map[string]yaml.Node{}
 	for _, n := range s.find(text, kafkaKind, "Kafka") {
 		key := s.get(*n, "metadata", "name").Value
@@ -67,6 +67,8 @@ func parseStrimzi(name, text string, o Options) (*File, error) {
 	s.Service = chosen
 	s.brokers = countReplicas(name, text, resources[chosen])
 	s.readQuotas(s.get(resources[chosen], "spec", "kafka", "quotas"))
+	s.fields = strimziFields(name, text, resources[chosen])
+	s.refusals = append(s.refusals, strimziHeapRefusals(name, text, resources[chosen])...)
 	return s.File, s.err
 }
 
@@ -109,10 +111,7 @@ func (s *strimzi) find(text string, mention *regexp.Regexp, kind string) []*yaml
 
 func (s *strimzi) read(resource yaml.Node) {
 	kafka := s.get(resource, "spec", "kafka")
-	listeners := s.get(kafka, "listeners")
-	if listeners.Kind == yaml.MappingNode && s.isOld(resource) {
-		listeners = s.listOf(listeners)
-	}
+	listeners := s.listenersOf(resource)
 	if listeners.Kind != yaml.SequenceNode {
 		s.err = cmp.Or[error](s.err, &NotBrokerError{File: s.where(resource), Kind: "a patch or a template, as spec.kafka.listeners is not a list", Next: render})
 		return
@@ -137,6 +136,7 @@ func (s *strimzi) read(resource yaml.Node) {
 	}
 	for _, l := range listeners.Content {
 		s.listener(*l)
+		s.refusals = append(s.refusals, listenerRefusals(s.name, *l)...)
 	}
 	// The operator writes these last, so they win over a listener's fields.
 	s.copy("", s.get(kafka, "config"), func(key string) bool { return forbiddenKey.MatchString(key) && !allowedKey.MatchString(key) })
@@ -166,6 +166,15 @@ func (s *strimzi) digest(key string, n yaml.Node, except ...string) {
 // isOld reports whether a resource has an API version before v1beta2.
 func (s *strimzi) isOld(resource yaml.Node) bool {
 	return slices.Contains([]string{"kafka.strimzi.io/v1alpha1", "kafka.strimzi.io/v1beta1"}, s.get(resource, "apiVersion").Value)
+}
+
+// listenersOf returns spec.kafka.listeners, which is a list unless the resource is a patch or a template.
+func (s *strimzi) listenersOf(resource yaml.Node) yaml.Node {
+	listeners := s.get(resource, "spec", "kafka", "listeners")
+	if listeners.Kind == yaml.MappingNode && s.isOld(resource) {
+		return s.listOf(listeners)
+	}
+	return listeners
 }
 
 // listOf converts the listeners plain, tls and external of an old resource to a list, as the operator does.
@@ -217,7 +226,7 @@ func (s *strimzi) listener(l yaml.Node) {
 	}
 	for field, key := range map[string]string{"maxConnections": "max.connections", "maxConnectionCreationRate": "max.connection.creation.rate"} {
 		if n := s.get(l, "configuration", field); n.Value != "" {
-			s.set(prefix+key, n.Value, n)
+			s.setScalar(prefix+key, n)
 		}
 	}
 }
@@ -276,7 +285,7 @@ func (s *strimzi) copy(prefix string, n yaml.Node, ignored func(key string) bool
 		case s.get(value).Kind == yaml.SequenceNode, s.get(value).Kind == yaml.MappingNode:
 			s.problem(value, "%.100q: Strimzi allows only text, a number or a boolean here; write a list as text with commas", key)
 		default:
-			s.set(prefix+key, s.get(value).Value, value)
+			s.setScalar(prefix+key, value)
 		}
 	}
 }

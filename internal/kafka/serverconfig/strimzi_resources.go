@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/docker/go-units"
 	"github.com/dustin/go-humanize"
 	"go.yaml.in/yaml/v3"
 
@@ -58,9 +57,16 @@ func sameLimit(a, b Limit, differ error) Limit {
 	return a
 }
 
-// brokerPools returns the specs of the node pools that have the brokers of a Kafka resource, or may have them because
-// of a placeholder.
+// brokerPools returns the specs of the [strimzi.poolsOf] a Kafka resource.
 func (s *strimzi) brokerPools(text string, resource yaml.Node) (specs []yaml.Node) {
+	for _, pool := range s.poolsOf(text, resource) {
+		specs = append(specs, s.get(*pool, "spec"))
+	}
+	return specs
+}
+
+// poolsOf returns the node pools that have the brokers of a Kafka resource, or may have them because of a placeholder.
+func (s *strimzi) poolsOf(text string, resource yaml.Node) (pools []*yaml.Node) {
 	cluster := s.get(resource, "metadata", "name").Value
 	for _, pool := range s.find(text, poolKind, "KafkaNodePool") {
 		label := s.get(*pool, "metadata", "labels", "strimzi.io/cluster").Value
@@ -68,10 +74,10 @@ func (s *strimzi) brokerPools(text string, resource yaml.Node) (specs []yaml.Nod
 		roles := s.get(*pool, "spec", "roles").Content
 		onlyControllers := len(roles) == 1 && roles[0].Value == "controller"
 		if belongs && !onlyControllers {
-			specs = append(specs, s.get(*pool, "spec"))
+			pools = append(pools, pool)
 		}
 	}
-	return specs
+	return pools
 }
 
 // poolResources reads the spec of a node pool. It inherits each whole section that it lacks from spec.kafka.
@@ -84,7 +90,7 @@ func (s *strimzi) poolResources(pool, kafka yaml.Node) Resources {
 	}
 	jvm := section("jvmOptions")
 	r := Resources{
-		Heap:   s.limit(jvm, "-Xmx", "512m", units.RAMInBytes),
+		Heap:   s.limit(jvm, "-Xmx", "512m", parseJavaSize),
 		Memory: s.limit(s.get(section("resources"), "limits"), "memory", "768Mi", parseQuantity),
 	}
 	if r.Heap == (Limit{}) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -65,19 +67,20 @@ func compare(n *topology.Node, record []Entry) (differences Differences, unchang
 	accepted := sourceOf(n).Accepted
 	before := map[string]string{}
 	for key, value := range accepted.Values {
-		before[key] = Any
-		if value != Any {
+		before[key] = value
+		isVerbatim := value == Any || accepted.Version > 1 && serverconfig.IsFieldKey(key)
+		if !isVerbatim {
 			before[key] = recordedValue(key, value)
 		}
 	}
 	for _, e := range record {
 		switch old, wasThere := before[e.Key]; {
 		case !wasThere:
-			differences = append(differences, Difference{Key: e.Key, Change: Added, Place: e.Place, New: e.Proposed()})
-		case old == Any, old == e.Value:
+			differences = append(differences, Difference{Key: e.Key, Change: Added, Place: e.Place, New: e.Proposed})
+		case e.matches(old):
 			unchanged = append(unchanged, e)
 		default:
-			differences = append(differences, Difference{Key: e.Key, Change: Changed, Place: e.Place, Old: old, New: e.Value})
+			differences = append(differences, Difference{Key: e.Key, Change: Changed, Place: e.Place, Old: old, New: e.successorOf(old)})
 		}
 		delete(before, e.Key)
 	}
@@ -99,6 +102,14 @@ func compare(n *topology.Node, record []Entry) (differences Differences, unchang
 	}
 	slices.SortFunc(differences, func(a, b Difference) int { return cmp.Compare(a.Key, b.Key) })
 	return differences, unchanged
+}
+
+// successorOf returns the value that accepts a change from an old one. It has the values of .env only if that had them.
+func (e *Entry) successorOf(old string) string {
+	if e.Proposed != Any && strings.Contains(old, container.Placeholder) {
+		return e.Proposed
+	}
+	return e.Value
 }
 
 func fileAndLine(p topology.Position) string { return fmt.Sprintf("%s:%d", p.File, p.Line) }
@@ -137,6 +148,14 @@ func (all Differences) Lines() []string {
 		lines = append(lines, all[i].String())
 	}
 	return lines
+}
+
+// Explain adds the differences and their edits to the error of a gate, because one of them is the likely cause.
+func (all Differences) Explain(err error) error {
+	if len(all) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w\n%s\n%s", err, strings.Join(all.Lines(), "\n"), strings.TrimSuffix(all.Edits(), "\n"))
 }
 
 // Edits says which lines of the lab file accept the differences. Those lines must be printed as they are.

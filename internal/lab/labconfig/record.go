@@ -1,18 +1,14 @@
 package labconfig
 
 import (
-	"crypto/sha256"
-	"fmt"
+	"cmp"
 	"maps"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
-	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
-	"github.com/brokerlab/brokerlab/internal/lab/configset"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -23,22 +19,19 @@ const (
 	present = "present" // a value that is not empty, and may be a secret
 )
 
-// maxRecordedBytes is the length above which a record has the digest of a value, because a lab file's size is limited.
-const maxRecordedBytes = 4096
-
 // Entry is a value of a config-file that a lab cannot test. It never holds a secret.
 type Entry struct {
 	Key, Value, Place string
 
-	isFromDotEnv bool
+	// Proposed is the value to write under "accepted". It leaves out what is from a Compose project's .env, which often
+	// differs between machines.
+	Proposed string
+
+	alike []string // the other values under "accepted" that match
 }
 
-// Proposed returns the value to write under "accepted". A Compose project's .env often differs between machines.
-func (e Entry) Proposed() string {
-	if e.isFromDotEnv && e.Value != present {
-		return Any
-	}
-	return e.Value
+func (e *Entry) matches(accepted string) bool {
+	return accepted == Any || accepted == e.Value || slices.Contains(e.alike, accepted)
 }
 
 // FileOf returns the config-file of a node as it was read, or nil if the node has none.
@@ -47,21 +40,84 @@ func FileOf(n *topology.Node) *serverconfig.File {
 	return file
 }
 
-// Record returns the entries that belong under "accepted" of a node with a config-file, sorted by key. It includes any
+// Record returns the entries that belong under "accepted" of a node that has that key, sorted by key. It includes any
 // other key that is there already. It does not depend on the target or on overrides.
 func Record(n *topology.Node) []Entry {
 	file := FileOf(n)
-	deployment := file.Deployment()
-	settings := maps.Collect(maps.All(file.Settings))
-	maps.Copy(settings, deployment)
+	isFirstVersion := sourceOf(n).Accepted.Version == 1
+	entries := map[string]Entry{}
+	add := func(key string, s serverconfig.Setting, recorded func(value string) string) {
+		entries[key] = newEntry(key, s, recorded, isFirstVersion)
+	}
+	addSetting := func(key string, s serverconfig.Setting) {
+		add(key, s, func(value string) string { return recordedValue(key, value) })
+	}
 	unchecked := uncheckedOnBrokerlab(n)
-	var entries []Entry
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		_, isDeployment := deployment[key]
-		isAlwaysRecorded := isDeployment || formOf(key) != unlisted
-		if isAlwaysRecorded || unchecked[key] || isUnderAccepted(n, key) {
-			s := settings[key]
-			entries = append(entries, Entry{Key: key, Value: recordedValue(key, s.Value), Place: s.Where, isFromDotEnv: s.FromDotEnv})
+	for key, s := range file.Settings {
+		isInAllVersions := formOf(key) != unlisted || unchecked[key] || isUnderAccepted(n, key)
+		isInSecondVersion := dataKey.MatchString(key) || file.WhyDefaulted(key) != ""
+		if isInAllVersions || isInSecondVersion && !isFirstVersion {
+			addSetting(key, s)
+		}
+	}
+	for key, s := range file.Deployment() {
+		addSetting(key, s)
+	}
+	if isFirstVersion {
+		for key, s := range file.StrimziSummary() {
+			addSetting(key, s)
+		}
+	} else {
+		for key, field := range file.Fields() {
+			add(key, field.Setting, func(value string) string { return recordedField(field, value) })
+		}
+		maps.Copy(entries, waivers(n))
+	}
+	return slices.SortedFunc(maps.Values(entries), func(a, b Entry) int { return cmp.Compare(a.Key, b.Key) })
+}
+
+// dataKey matches the configs that decide where a broker has its data, and for how long.
+var dataKey = regexp.MustCompile(`\A(log\.dirs?|metadata\.log\.dir|log\.cleanup\.policy|` +
+	`log\.retention\.(ms|minutes|hours|bytes)|offsets\.retention\.minutes)\z`)
+
+// newEntry makes the entry of a setting. recorded gives a value the form in which it is stored.
+func newEntry(key string, s serverconfig.Setting, recorded func(value string) string, isFirstVersion bool) Entry {
+	e := Entry{Key: key, Value: recorded(s.Value), Place: s.Where}
+	withoutDotEnv := Any
+	switch {
+	case isFirstVersion && s.Spelling != "":
+		e.alike = []string{recorded(s.Spelling)}
+	case !isFirstVersion && s.Template != "":
+		withoutDotEnv = recorded(s.Template)
+		e.alike = []string{withoutDotEnv}
+	}
+	e.Proposed = e.Value
+	if s.FromDotEnv && e.Value != present {
+		e.Proposed = withoutDotEnv
+	}
+	return e
+}
+
+// noClients is the value of a waiver.
+const noClients = "none"
+
+func waiverKey(listener string) string { return serverconfig.Prefix(listener) + "clients" }
+
+// IsWaived reports whether a node's "accepted" lets a listener be without clients.
+func IsWaived(n *topology.Node, listener string) bool { return isUnderAccepted(n, waiverKey(listener)) }
+
+// Waiver returns the indented line for a node's "accepted" that lets a listener be without clients.
+func Waiver(n *topology.Node, listener string) string {
+	return indentOf(sourceOf(n).Accepted) + YAMLEntry(waiverKey(listener), noClients)
+}
+
+// waivers returns the entries of the waivers whose listeners still exist.
+func waivers(n *topology.Node) map[string]Entry {
+	entries := map[string]Entry{}
+	for _, l := range n.Listeners {
+		if key := waiverKey(l.Name); IsWaived(n, l.Name) {
+			place := fileAndLine(sourceOf(n).Accepted.Positions[key])
+			entries[key] = Entry{Key: key, Value: noClients, Proposed: noClients, Place: place}
 		}
 	}
 	return entries
@@ -74,114 +130,6 @@ func isUnderAccepted(n *topology.Node, key string) bool {
 	}
 	_, has := accepted.Values[key]
 	return has
-}
-
-// form says how a record holds the value of a key.
-type form int
-
-const (
-	unlisted form = iota // by value, but only if the key is unchecked on brokerlab's broker
-	byValue
-	asPresent
-	textAsPresent // numbers and switches by value
-)
-
-var (
-	byValueKey      = regexp.MustCompile(`\Aauto\.create\.topics\.enable\z|connections\.max\.(idle|reauth)\.ms\z|ssl\.\w+store\.type\z`)
-	vendorAccessKey = regexp.MustCompile(`\A(ldap|opa|confluent\.metadata)\.|authoriz|\Alistener\.name\.[^.]+\.authentication\.`)
-	number          = regexp.MustCompile(`\A-?\d+(\.\d+)?\z`)
-)
-
-func formOf(key string) form {
-	switch keyclass.Of(key) {
-	case keyclass.Listeners, keyclass.Access, keyclass.Limits, keyclass.Hosts, keyclass.NodeID, keyclass.Quorum, keyclass.Replicas:
-		return byValue
-	case keyclass.Features, keyclass.Tuning:
-		if byValueKey.MatchString(key) {
-			return byValue
-		}
-	case keyclass.Stores, keyclass.Secrets:
-		if byValueKey.MatchString(key) {
-			return byValue
-		}
-		return asPresent
-	case keyclass.OAuth, keyclass.Kerberos:
-		return textAsPresent
-	case keyclass.VendorSettings, keyclass.Unknown:
-		if vendorAccessKey.MatchString(key) || byValueKey.MatchString(key) {
-			return textAsPresent
-		}
-	default:
-	}
-	return unlisted
-}
-
-// recordedValue returns a value in the form in which a record holds and compares it.
-func recordedValue(key, value string) string {
-	value = javaprops.Trim(value)
-	switch form := formOf(key); {
-	case value == "":
-		return ""
-	case form == textAsPresent && isSwitch(value): // whatever its name, as with accessTokenIsJwt
-	case form == asPresent, form == textAsPresent && !number.MatchString(value), mayHoldSecret(key, value):
-		return present
-	}
-	value = canonical(key, value)
-	if len(value) > maxRecordedBytes {
-		return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(value)))
-	}
-	return value
-}
-
-func isSwitch(value string) bool {
-	return strings.EqualFold(value, "true") || strings.EqualFold(value, "false")
-}
-
-func isNumberOrSwitch(value string) bool {
-	return number.MatchString(value) || isSwitch(value)
-}
-
-// listenerEntry matches an entry of a list of listeners, or of their protocols.
-var listenerEntry = regexp.MustCompile(`\A[\w-]+:(//[^=@\s]*:\d+|\s*(?i:(SASL_)?(SSL|PLAINTEXT)))\z`)
-
-// mayHoldSecret reports whether output hides a value. A listener named PASSWORD is no reason for that.
-func mayHoldSecret(key, value string) bool {
-	isOther := func(entry string) bool { return !listenerEntry.MatchString(entry) }
-	listsListeners := formOf(key) == byValue && !slices.ContainsFunc(kafkaconfig.SplitList(value), isOther)
-	config := configset.Config{Key: key, Value: value}
-	_, known := kafkaconfig.Resolve(key)
-	if _, name, hasPrefix := kafkaconfig.SplitListener(key); hasPrefix && !known {
-		config.Key = "." + name // the names of secrets, such as .key, include the dot
-	}
-	return !listsListeners && config.Shown() != config
-}
-
-var ruleSeparator = regexp.MustCompile(`\s*,\s*(RULE:|DEFAULT)`)
-
-// canonical removes the differences of spelling that Kafka ignores. Spaces in a principal or a rule are not among them.
-func canonical(key, value string) string {
-	config, known := kafkaconfig.Resolve(key)
-	switch {
-	case key == superUsersKey:
-		return trimEntries(value, ";")
-	case config.Name == "ssl.principal.mapping.rules":
-		return ruleSeparator.ReplaceAllString(value, ",$1")
-	case key == "listener.security.protocol.map", key == "max.connections.per.ip.overrides":
-		return trimEntries(trimEntries(value, ","), ":")
-	case isNumberOrSwitch(value):
-		return strings.ToLower(value)
-	case known:
-		return config.Canonical(value)
-	}
-	return value
-}
-
-func trimEntries(list, separator string) string {
-	entries := strings.Split(list, separator)
-	for i := range entries {
-		entries[i] = javaprops.Trim(entries[i])
-	}
-	return strings.Join(entries, separator)
 }
 
 // uncheckedOnBrokerlab returns the keys of a node's config-file that a single brokerlab broker would leave unchecked.

@@ -1,6 +1,7 @@
 package labconfig
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,6 +23,7 @@ type Untested struct {
 	// UnreadBrokers are the brokers of the files that no node has as its config-service.
 	UnreadBrokers []string `json:"unreadBrokers,omitempty"`
 
+	firstVersionAt     string   // the place of an "accepted" of the first version, or ""
 	subjects           []string // for the note
 	uncheckedUnapplied unappliedLists
 	uncheckedReplaced  Replacements
@@ -70,6 +72,9 @@ func (u *Untested) addSubject(subject string) { u.subjects = appendNew(u.subject
 func (u *Untested) addRecord(n *topology.Node) (isRecorded func(key string) bool) {
 	if sourceOf(n).Accepted == nil {
 		return func(string) bool { return false }
+	}
+	if accepted := sourceOf(n).Accepted; accepted.Version == 1 {
+		u.firstVersionAt = cmp.Or(u.firstVersionAt, fileAndLine(accepted.At))
 	}
 	record := Record(n)
 	differences, unchanged := compare(n, record)
@@ -126,8 +131,7 @@ func (u *Untested) addDeployment(n *topology.Node) {
 		}
 	}
 	if version := file.Release.Version; version != "" && !strings.HasPrefix(n.Version+".", version+".") {
-		_, place, _ := strings.Cut(file.Release.Source, ", ")
-		add("version", place, "not applied by a lab; use --target kafka:VERSION")
+		add("version", file.Release.Place(), "not applied by a lab; use --target kafka:VERSION")
 	}
 }
 
@@ -150,15 +154,29 @@ func (u *Untested) UncheckedLines() []string {
 // UncheckedReplacements is the part of [Untested.UncheckedLines] about replaced keys.
 func (u *Untested) UncheckedReplacements() []string { return u.uncheckedReplaced.Unchecked() }
 
-// WarningsBesideNote returns those warnings of [Check] and of [Unapplied] that [Untested.Note] does not cover.
+// WarningsBesideNote returns those warnings of [Check] and of [Unapplied] that [Untested.Notes] do not cover.
 func (u *Untested) WarningsBesideNote(ofCheck []string) []string {
 	ofCheck = slices.DeleteFunc(slices.Clone(ofCheck), func(w string) bool { return slices.Contains(u.repeated, w) })
 	affecting, others := u.overrides.lines()
 	return slices.Concat(ofCheck, affecting, others)
 }
 
-// Note sums the lists up, without the differences. It returns "" if they are empty.
-func (u *Untested) Note() string {
+// Notes sums the lists up, without the differences, and says how to upgrade an "accepted" of the first version.
+func (u *Untested) Notes() []string {
+	var notes []string
+	if summary := u.summary(); summary != "" {
+		notes = append(notes, summary)
+	}
+	if u.firstVersionAt != "" {
+		notes = append(notes, u.firstVersionAt+": this accepted does not notice a new listener, published ports, most of "+
+			"Strimzi's listener fields, data directories or retention. Add accepted-version: 2 beside it, and the next run "+
+			"prints the lines to paste.")
+	}
+	return notes
+}
+
+// summary returns "" if the lists are empty.
+func (u *Untested) summary() string {
 	subjects := slices.Clone(u.subjects)
 	if len(u.UnreadBrokers) > 0 {
 		subjects = append(subjects, "its other brokers ("+strings.Join(u.UnreadBrokers, ", ")+")")
@@ -166,7 +184,8 @@ func (u *Untested) Note() string {
 	if len(subjects)+len(u.NotApplied)+len(u.Accepted) == 0 {
 		return ""
 	}
-	note := fmt.Sprintf("values of the config-file: %d replaced, %d not applied, %d accepted (--format json lists them).",
+	note := fmt.Sprintf("values of the config-file: %d replaced, %d not applied, %d accepted "+
+		"(lab validate --format json --hide-secrets lists them).",
 		len(u.Replaced), len(u.NotApplied), len(u.Accepted))
 	if len(subjects) > 0 {
 		note += " The lab does not reproduce: " + strings.Join(subjects, ", ") + "."

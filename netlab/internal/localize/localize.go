@@ -40,6 +40,7 @@ func Lab(written *topology.Lab, findKafka func(*topology.Node) (kafkahome.Home, 
 	}
 	for _, n := range withFiles {
 		n.replaceDirectories()
+		n.replaceUnusable()
 		n.replaceClusterSettings()
 		n.replaceHosts()
 		n.replaceProviders()

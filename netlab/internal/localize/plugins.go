@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 const (
@@ -156,6 +157,24 @@ func (n *node) dropUnresolved() {
 		isDispensable := class == keyclass.Machine || class == keyclass.External
 		if isDispensable && n.IsFromFile(key) && !n.resolves(key) {
 			n.drop(key)
+		}
+	}
+}
+
+// replaceUnusable selects the default in place of a value that the file does not reveal, or that only its older release
+// allows. A node of Kafka 3 keeps the latter.
+func (n *node) replaceUnusable() {
+	file, hasFile := n.ConfigSource.File.(*serverconfig.File)
+	if !hasFile {
+		return
+	}
+	isKafka3 := n.isKafka() && kafkahome.Before(n.Version, 4, 0)
+	for key := range n.Config {
+		why := file.WhyDefaulted(key)
+		isUsable := why == "" || isKafka3 && file.IsOnlyForKafka3(key)
+		if n.IsFromFile(key) && !isUsable {
+			n.replace(key, "", keyclass.Unusable)
+			n.leaveUnchecked(key, keyclass.Unusable, "the lab has the default, because "+why+"; to test a value, give it under config")
 		}
 	}
 }

@@ -31,8 +31,8 @@ func checkConfigs(env cli.Env, lab *topology.Lab) error {
 }
 
 func printUntested(env cli.Env, untested labconfig.Untested) {
-	if note := untested.Note(); note != "" {
-		printHanging(env.Stderr, "note: ", note)
+	for _, note := range untested.Notes() {
+		printHanging(env.Stderr, "note: ", textfmt.Printable(note))
 	}
 	addNotes(env.Stderr, untested.Differences.Lines())
 	fmt.Fprint(env.Stderr, untested.Differences.Edits())

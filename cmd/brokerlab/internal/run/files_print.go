@@ -32,7 +32,7 @@ func (p *stepPrinter) Began(r *scenariofile.Result) {
 	}
 	p.began = true
 	_ = textfmt.PrintHanging(p.out, "", r.Title()+" on "+cmp.Or(r.Target, "a lab without brokers"))
-	if note := r.Note(); note != "" {
+	for _, note := range r.Notes() {
 		_ = textfmt.PrintHanging(p.out, "note: ", textfmt.Printable(note))
 	}
 	if r.Repeated != nil {
@@ -77,6 +77,7 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 			addReach(&text, result)
 			addNotChecked(&text, result)
 			addDifferences(&text, result)
+			text.WriteString(result.IdleListeners.Edits())
 			continue
 		}
 		fmt.Fprintf(&text, "\n%s: %s\n", strings.ToUpper(string(result.Outcome)), textfmt.Printable(result.Title()))
@@ -86,6 +87,7 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 			text.WriteString("  run it again: " + spec.Rerun + "\n")
 		}
 		addDifferences(&text, result)
+		text.WriteString(result.IdleListeners.Edits())
 	}
 	parts := []string{fmt.Sprintf("%d passed", counts[verdict.Passed])}
 	for _, outcome := range []verdict.Outcome{verdict.Failed, verdict.Inconclusive} {

@@ -18,6 +18,7 @@ type requestError struct {
 	config   string
 	isClient bool   // the config is a property of the clients
 	what     string // what happened to them
+	remedy   string // if the config may be right as it is
 	// applies reports whether the error means that config for a group. It is nil if it always does.
 	applies func(*verdict.Group) bool
 }
@@ -76,6 +77,7 @@ func (e *Evidence) requestErrors() []requestError {
 		{
 			pattern: `INVALID_RECORD|InvalidRecord|failed to validate record`, config: "log.cleanup.policy",
 			what: "had records without a key refused by", applies: isCompacted,
+			remedy: "; if the real records have keys, give the lab's topic cleanup-policy: delete",
 		},
 		{pattern: groupFull, config: "group.consumer.max.size", what: cannotJoin, applies: usesConsumerProtocol},
 		{pattern: groupFull, config: "group.max.size", what: cannotJoin, applies: isClassicGroup},
@@ -150,7 +152,7 @@ func failedRequests(e *Evidence) []verdict.Finding {
 }
 
 func (e *Evidence) errorFinding(known requestError, c brokerConfig, harmed verdict.Groups) verdict.Finding {
-	what := fmt.Sprintf("%s %s %s", harmed.Title(), known.what, c)
+	what := fmt.Sprintf("%s %s %s", harmed.Title(), known.what, c) + known.remedy
 	var f verdict.Finding
 	if known.isClient {
 		place := keySentence(harmed[0].Spec.App.Places["properties."+c.Key])

@@ -14,9 +14,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gatefile"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/inputs"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
-	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 const (
@@ -118,6 +118,12 @@ func (g *gate) record() string {
 	return regexp.MustCompile(` {4}accepted:.*\n( {6}.*\n)*`).FindString(string(g.Text))
 }
 
+func (g *gate) removeAccepted() {
+	g.t.Helper()
+	g.replace(g.record(), "")
+	g.replace("    accepted-version: 2\n", "")
+}
+
 func (g *gate) override(config map[string]string) {
 	g.t.Helper()
 	var entries []string
@@ -143,13 +149,69 @@ func (g *gate) accept(output string) {
 	}
 }
 
+// addToSections adds the entries of printed sections at the end of the gate's sections of those names.
+func (g *gate) addToSections(printed string) {
+	g.t.Helper()
+	section := regexp.MustCompile(`(?m)^(\w+):\n(?: .*\n)*`)
+	for _, added := range section.FindAllStringSubmatch(printed, -1) {
+		own := regexp.MustCompile(`(?m)^` + added[1] + `:\n( .*\n)*`).Find(g.Text)
+		if own == nil {
+			g.replace("\nsteps:\n", "\n"+added[0]+"steps:\n")
+		} else {
+			g.replace(string(own), string(own)+strings.TrimPrefix(added[0], added[1]+":\n"))
+		}
+	}
+}
+
+var marker = regexp.MustCompile(`.{0,80}(MARKER|marker\.example)`)
+
+// expectNoMarker checks the gate, and what a run prints of its plan or of that plan's error.
+func (g *gate) expectNoMarker(p *plan.Plan, err error) {
+	g.t.Helper()
+	shown := fmt.Sprint(string(g.Text), g.Notes, g.Warnings, err)
+	if p != nil {
+		shown += fmt.Sprint(p.Warnings, p.Unapplied, p.Untested, p.IdleListeners)
+	}
+	if found := marker.FindString(shown); found != "" {
+		g.t.Errorf("a secret is shown: %s", found)
+	}
+}
+
+// runWithoutMarker is run, which also checks the output and each file of the report for secrets.
+func (g *gate) runWithoutMarker(wantStatus int, flags ...string) string {
+	g.t.Helper()
+	output := g.run(wantStatus, append(flags, "--report", filepath.Join(g.dir, "report"))...)
+	texts := map[string]string{"the gate": string(g.Text), "the output": output}
+	err := filepath.WalkDir(filepath.Join(g.dir, "report"), func(path string, entry os.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		texts[path] = string(content)
+		return err
+	})
+	isRefused := strings.Contains(output, "cannot run") // it has no report
+	if err != nil && !isRefused {
+		g.t.Errorf("read the report: %v", err)
+	}
+	for name, text := range texts {
+		if found := marker.FindString(text); found != "" {
+			g.t.Errorf("%s has a secret: %s", name, found)
+		}
+	}
+	return output
+}
+
 // tryPlan plans the gate as a run does. --strict exits 2 on an error, and if the plan has something in Unapplied.
 func (g *gate) tryPlan() (*plan.Plan, error) {
-	lab, err := topology.Load(g.path())
+	variants, _, err := inputs.Read([]string{g.path()}, nil)
 	if err != nil {
 		return nil, err
 	}
-	return plan.New(g.path(), lab, plan.Flags{})
+	if variants[0].Err != nil {
+		return nil, variants[0].Err
+	}
+	return plan.New(g.path(), variants[0].Lab, plan.Flags{})
 }
 
 func (g *gate) plan() *plan.Plan {

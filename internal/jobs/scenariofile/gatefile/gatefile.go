@@ -3,22 +3,16 @@
 package gatefile
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/base/relpath"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gateclients"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/mistakes"
-	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
-	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
@@ -42,28 +36,15 @@ type Gate struct {
 	Warnings  []string // about what run --strict will not pass
 }
 
-// application is the made-up producers and consumers of one listener. Each has its own topic, so that the ACLs for one
-// listener's anonymous clients do not cover another's.
-type application struct {
-	name      string
-	listener  string
-	protocol  string        // stated, as the mechanism is, because real clients would not follow a change in the file
-	mechanism string        // "" if the listener has none with passwords
-	user      topology.User // the zero value for anonymous clients
-	principal string
-	from      string // the range of its addresses; "" for any
-}
-
 // draft holds what the scenario's text is made from.
 type draft struct {
 	Source
 
-	configFile   string // as the scenario refers to it
-	config       configset.Set
-	stores       []string // the keys of the file's stores, which the scenario turns off
-	record       []labconfig.Entry
-	applications []*application
-	hasACLs      bool
+	configFile string // as the scenario refers to it
+	config     configset.Set
+	stores     []string // the keys of the file's stores, which the scenario turns off
+	record     []labconfig.Entry
+	clients    *gateclients.Set
 }
 
 // New writes the scenario. It returns an error if no target could run it.
@@ -72,11 +53,12 @@ func New(source Source) (*Gate, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &draft{Source: source, hasACLs: config.Authorizer != ""}
-	var errSet, errPath error
+	d := &draft{Source: source}
+	var errSet, errPath, errClients error
 	d.config, errSet = configset.Parse(source.Overrides)
 	d.configFile, errPath = source.reference()
-	err = errors.Join(errSet, errPath, d.addApplications(config))
+	d.clients, errClients = gateclients.New(config)
+	err = errors.Join(errSet, errPath, errClients)
 	if err != nil {
 		return nil, err
 	}
@@ -96,18 +78,22 @@ func New(source Source) (*Gate, error) {
 	untested := labconfig.FindUntested(netlab.Localize(lab))
 	gate := &Gate{Text: d.text(), Warnings: slices.Concat(mistakes.Find(lab).Lines(), untested.UncheckedLines())}
 	gate.Notes = d.notes(config, labconfig.FileOf(node))
-	for _, a := range d.applications {
-		gate.Listeners = append(gate.Listeners, a.listener)
-	}
+	gate.Listeners = d.clients.Listeners()
 	return gate, nil
 }
 
 // notes says what the user would not expect of the scenario.
 func (d *draft) notes(config *serverconfig.Config, file *serverconfig.File) []string {
 	var notes []string
-	if keys := d.keysWithAnyValue(); len(keys) > 0 {
-		notes = append(notes, "these keys use .env, so accepted has any for them, and every change of their values passes: "+
-			strings.Join(keys, ", ")+". To compare one, write its value there")
+	if keys := d.keysFromDotEnv(); len(keys) > 0 {
+		notes = append(notes, "these keys use .env, so accepted has ${...} for their variables, and a change of .env passes: "+
+			strings.Join(keys, ", ")+". To compare one whole, write its value there")
+	}
+	for _, e := range d.record {
+		_, isOverridden := d.config.Map()[e.Key]
+		if why := file.WhyDefaulted(e.Key); why != "" && !isOverridden {
+			notes = append(notes, fmt.Sprintf("%s: %s: the lab has the default, because %s", e.Place, e.Key, why))
+		}
 	}
 	if _, hasCount := file.Deployment()[serverconfig.BrokersKey]; file.IsStrimzi() && !hasCount {
 		notes = append(notes, "the number of brokers is not recorded: the file has no replicas or KafkaNodePool that could be read")
@@ -131,10 +117,10 @@ func (s *Source) reference() (string, error) {
 	return relpath.From(filepath.Dir(s.Path), s.Properties)
 }
 
-func (d *draft) keysWithAnyValue() []string {
+func (d *draft) keysFromDotEnv() []string {
 	var keys []string
 	for _, e := range d.record {
-		if e.Proposed() == labconfig.Any {
+		if e.Proposed != e.Value {
 			keys = append(keys, e.Key)
 		}
 	}
@@ -155,103 +141,4 @@ func (d *draft) load() (*topology.Lab, error) {
 		return nil, errors.New(strings.ReplaceAll(problems[0].Text, "give it under config", "give it with --set"))
 	}
 	return lab, err
-}
-
-var notInName = regexp.MustCompile(`[^a-z0-9]+`)
-
-// addApplications adds an application for each client listener.
-func (d *draft) addApplications(config *serverconfig.Config) error {
-	const maxLength = 26 // leaves room for a number and "-consumers" in the name of a group
-	for i, l := range config.ForUsers().Listeners {
-		if strings.EqualFold(l.Name, config.Properties["control.plane.listener.name"]) {
-			continue
-		}
-		name := notInName.ReplaceAllString(strings.ToLower(l.Name), "-")
-		name = strings.Trim(name[:min(len(name), maxLength)], "-")
-		if name == "" || slices.ContainsFunc(d.applications, func(a *application) bool { return a.name == name }) {
-			name += strconv.Itoa(i + 1)
-		}
-		a := &application{name: name, listener: l.Name, protocol: l.Protocol}
-		if sharesPort(config, l) {
-			a.from = ipv4Range
-			if strings.Contains(l.Host, ":") {
-				a.from = ipv6Range
-			}
-		}
-		if err := a.authenticate(config, l.Listener); err != nil {
-			return err
-		}
-		d.applications = append(d.applications, a)
-	}
-	return nil
-}
-
-// sharesPort reports whether a listener has the port of another, which Kafka allows for one IPv4 and one IPv6 address.
-func sharesPort(config *serverconfig.Config, l serverconfig.Listener) bool {
-	return slices.ContainsFunc(config.Listeners, func(other serverconfig.Listener) bool { return other.Port == l.Port && other.Name != l.Name })
-}
-
-// authenticate gives the application a user that the listener accepts, and that user's principal.
-func (a *application) authenticate(config *serverconfig.Config, l principal.Listener) error {
-	madeUp := a.name + "-app"
-	switch {
-	case l.SASL():
-		a.user.Name = madeUp
-		if i := slices.IndexFunc(l.Mechanisms, func(m string) bool { return slices.Contains(l.LabMechanisms(), m) }); i >= 0 {
-			a.mechanism = l.Mechanisms[i]
-		}
-		usesPlain := a.mechanism == "PLAIN" || a.mechanism == "" // a lab has PLAIN in place of other mechanisms
-		if user := plainUser(config, l); usesPlain && topology.ValidUserName(user.Name) {
-			a.user = user
-		}
-		a.principal = "User:" + a.user.Name
-		return nil
-	case !l.UsesCertificate():
-		a.principal = principal.Anonymous
-		return nil
-	}
-	superUsers, _ := acl.ParseSuperUsers(config.SuperUsers) // validating the scenario reports the error
-	for subject := range l.Rules.SampleSubjects(madeUp) {
-		name, err := l.Principal(principal.Credential{Subject: subject})
-		if err != nil {
-			continue
-		}
-		_, isSuperUser := superUsers[name]
-		testsRule := name != "User:"+subject && !isSuperUser // its ACLs stop matching if that rule changes
-		if testsRule || a.principal == "" {
-			a.user = topology.User{Name: madeUp, DN: subject}
-			a.principal = name
-		}
-		if testsRule {
-			break
-		}
-	}
-	if a.principal != "" {
-		return nil
-	}
-	key := serverconfig.ListenerKey(config.Properties, l.Name, "ssl.principal.mapping.rules")
-	return fmt.Errorf("%s: %s: found no certificate subject that these rules accept; give other rules with --set", config.Where(key), key)
-}
-
-// plainUser returns a user who has a PLAIN password on a listener, or the zero value. It prefers one that ACLs apply to.
-// The user has a password only if that is from --set, because a lab takes those of the file by itself.
-func plainUser(config *serverconfig.Config, l principal.Listener) topology.User {
-	key := serverconfig.ListenerKey(config.Properties, l.Name, "plain.sasl.jaas.config")
-	modules, _ := jaas.Parse(config.Properties[key]) // validating the scenario reports these errors
-	superUsers, _ := acl.ParseSuperUsers(cmp.Or(config.SuperUsers, netlab.SuperUsers))
-	passwords := jaas.PlainUsers(modules)
-	var user topology.User
-	for _, name := range slices.Sorted(maps.Keys(passwords)) {
-		if strings.Contains(passwords[name], "${") {
-			continue
-		}
-		user.Name = name
-		if _, isSuperUser := superUsers["User:"+name]; !isSuperUser {
-			break
-		}
-	}
-	if serverconfig.IsOverridden(config, key) {
-		user.Password = passwords[user.Name]
-	}
-	return user
 }

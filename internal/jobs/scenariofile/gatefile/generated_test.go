@@ -37,6 +37,11 @@ var (
 		{"replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector", "org.apache.kafka.Other"},
 		{"opa.authorizer.allow.on.error", "false", "true"},
 		{"ldap.user.search.base", "ou=a", "ou=a"},
+		{"log.retention.hours", "168", "1"},
+		{"log.retention.ms", "604800000", "604800"},
+		{"log.retention.bytes", "-1", "1000000000"},
+		{"offsets.retention.minutes", "10080", "10"},
+		{"log.cleanup.policy", "delete", "delete"},
 	}
 	recordedOutsideStrimzi = []choice{
 		{"advertised.listeners", "INTERNAL://k.invalid:9092,CLIENTS://k.invalid:9094", "INTERNAL://k.invalid:9092,CLIENTS://localhost:9094"},
@@ -51,10 +56,10 @@ var (
 		{"delegation.token.secret.key", "MARKER", "MARKER"},
 		{"sasl.oauthbearer.clock.skew.seconds", "30", "1"},
 		{"sasl.kerberos.service.name", "kafka", "kafka"},
-	}
-	unrecorded = []choice{
 		{"log.dirs", "/nowhere/a", "/nowhere/b"},
 		{"metadata.log.dir", "/nowhere/c", "/nowhere/d"},
+	}
+	unrecorded = []choice{
 		{"num.io.threads", "8", "16"},
 		{"num.network.threads", "3", "6"},
 		{"num.replica.fetchers", "2", "4"},
@@ -71,13 +76,16 @@ type drawnConfig struct {
 	heap, nofile, brokers, quota int
 	port                         int // of Strimzi's listener
 	hasPool                      bool
+	fields                       []drawnField
+	laterListener                string // the authentication of a further listener; "" for no such listener
 }
 
 func (c drawnConfig) String() string {
 	switch c.format {
 	case "compose":
 		text := c.comment + "services:\n"
-		text += service("kafka1", edited(c.properties, fmt.Sprintf("heap.opts=-Xmx%dm", c.heap)), fmt.Sprintf("ulimits: {nofile: %d}", c.nofile))
+		fields := append(c.fieldsIn("service"), fmt.Sprintf("ulimits: {nofile: %d}", c.nofile))
+		text += service("kafka1", edited(c.properties, fmt.Sprintf("heap.opts=-Xmx%dm", c.heap)), fields...)
 		if c.brokers > 1 {
 			text += service("kafka2", edited(c.properties, "node.id=2\nprocess.roles=broker"), fmt.Sprint("scale: ", c.brokers-1))
 		}
@@ -92,8 +100,8 @@ func (c drawnConfig) strimzi() string {
 	const version = "apiVersion: kafka.strimzi.io/v1beta2\n"
 	var text strings.Builder
 	fmt.Fprintf(&text, version+"kind: Kafka\nmetadata: {name: c}\nspec:\n  kafka:\n    jvmOptions: {-Xmx: %dm}\n"+
-		"    quotas: {type: kafka, producerByteRate: %d}\n    authorization: {type: simple}\n"+
-		"    listeners: [{name: apps, port: %d, tls: true, authentication: {type: tls}}]\n    config:\n", c.heap, c.quota, c.port)
+		"    quotas: {type: kafka, producerByteRate: %d}\n", c.heap, c.quota)
+	text.WriteString(c.strimziSections() + "    config:\n")
 	for line := range strings.Lines(c.properties) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		fmt.Fprintf(&text, "      %s: %q\n", key, value)
@@ -127,6 +135,7 @@ func drawConfig(r *rand.Rand, format string) drawnConfig {
 			c.properties = edited(c.properties, option.key+"="+option.first)
 		}
 	}
+	c.fields = drawFields(r, format)
 	return c
 }
 
@@ -144,6 +153,9 @@ func withOtherValue(r *rand.Rand, c drawnConfig, options []choice) drawnConfig {
 }
 
 func withDifference(r *rand.Rand, c drawnConfig) drawnConfig {
+	if len(c.fields) > 0 && r.IntN(2) == 0 {
+		return withOtherField(r, c, false)
+	}
 	numbers := map[string][]*int{"compose": {&c.heap, &c.nofile, &c.brokers}, "strimzi": {&c.heap, &c.brokers, &c.quota, &c.port}}[c.format]
 	if len(numbers) == 0 || r.IntN(3) > 0 {
 		return withOtherValue(r, c, c.recorded())
@@ -153,6 +165,9 @@ func withDifference(r *rand.Rand, c drawnConfig) drawnConfig {
 }
 
 func withHarmlessChange(r *rand.Rand, c drawnConfig) drawnConfig {
+	if len(c.fields) > 0 && r.IntN(3) == 0 {
+		return withOtherField(r, c, true)
+	}
 	lines := slices.Collect(strings.Lines(c.properties))
 	switch r.IntN(5) {
 	case 0:
@@ -202,12 +217,13 @@ func checkDraw(t *testing.T, seed uint64, usesLab bool) {
 	if isStopped := err != nil || len(p.Unapplied) > 0; isStopped != (kind.status != 0) {
 		t.Fatalf("stopped = %v (%v), want exit %d", isStopped, err, kind.status)
 	}
+	g.expectNoMarker(p, err)
 	if after.port != before.port { // Strimzi names a listener after its port, so the gate's groups have lost theirs
 		return
 	}
 	output := ""
 	if usesLab && !strings.Contains(after.properties, authorizer) { // without ACLs, the clients would wait for their timeout
-		output = g.run(kind.status)
+		output = g.runWithoutMarker(kind.status)
 	}
 	g.accept(cmp.Or(output, g.plan().Untested.Differences.Edits()))
 	p = g.plan()
@@ -216,19 +232,19 @@ func checkDraw(t *testing.T, seed uint64, usesLab bool) {
 	}
 }
 
-func checkDraws(t *testing.T, cases, inLab uint64) {
+func forEachSeed(t *testing.T, cases, inLab uint64, check func(t *testing.T, seed uint64, usesLab bool)) {
 	t.Helper()
 	first := testenv.PositiveFromEnv(t, "BROKERLAB_SEED", 1)
 	for i := range testenv.PositiveFromEnv(t, "BROKERLAB_CASES", cases) {
-		t.Run(fmt.Sprint("seed ", first+i), func(t *testing.T) { checkDraw(t, first+i, i < inLab) })
+		t.Run(fmt.Sprint("seed ", first+i), func(t *testing.T) { check(t, first+i, i < inLab) })
 	}
 }
 
 func TestAGateStopsExactlyTheGeneratedChangesThatNeedAReview(t *testing.T) {
-	checkDraws(t, 90, 9)
+	forEachSeed(t, 90, 9, checkDraw)
 }
 
 func TestLongAGateStopsExactlyTheGeneratedChangesThatNeedAReview(t *testing.T) {
 	testenv.Long(t, "it draws many configs")
-	checkDraws(t, 900, 27)
+	forEachSeed(t, 900, 27, checkDraw)
 }

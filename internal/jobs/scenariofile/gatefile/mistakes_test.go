@@ -36,6 +36,7 @@ var mistakes = []struct{ name, edit, key string }{
 	{"a short heartbeat", "group.consumer.heartbeat.interval.ms=3000", "group.consumer.heartbeat.interval.ms"},
 	{"a long replica fetch", "replica.fetch.wait.max.ms=40000", "replica.fetch.wait.max.ms"},
 	{"a small dedupe buffer", "log.cleaner.dedupe.buffer.size=3000000\nlog.cleaner.threads=3", "log.cleaner.dedupe.buffer.size"},
+	{"a dedupe buffer of 1 MiB", "log.cleaner.dedupe.buffer.size=1048576\nlog.cleaner.threads=1", "log.cleaner.dedupe.buffer.size"},
 	{"a controller without its listener", withoutController, "listeners"},
 	{"an unknown early listener", "early.start.listeners=OTHER", "early.start.listeners"},
 	{"a broker with a controller listener", "process.roles=broker\ncontroller.quorum.voters=9@controller.invalid:9093", "listeners"},
@@ -71,6 +72,9 @@ func clearEachMistake(t *testing.T, targets ...string) {
 			}
 			_, config, _ := strings.Cut(p.Mistakes[0].String(), " config: ")
 			g.replace("    accepted:", "    config: "+config+"\n    accepted:")
+			for _, idle := range g.plan().IdleListeners { // the edit has added a listener
+				g.replace("accepted:\n", "accepted:\n"+idle.Waiver)
+			}
 			g.expectNothingUnchecked()
 			for _, target := range targets {
 				g.run(0, "--target", target)
@@ -96,7 +100,7 @@ func TestLongKafkaRunsWithTheOverrideOfEachMistake(t *testing.T) {
 func TestAMistakeIsOnlyAWarningWithoutARecord(t *testing.T) {
 	t.Parallel()
 	g := newGate(t, edited(healthy, offsetsKey+"=3"))
-	g.replace(g.record(), "")
+	g.removeAccepted()
 	g.expectNothingUnchecked()
 	if p := g.plan(); len(g.Warnings) != 1 || !slices.Equal(p.Warnings, g.Warnings) {
 		t.Errorf("warnings = %q, and of lab init %q, want the same one", p.Warnings, g.Warnings)
@@ -159,9 +163,8 @@ func TestFilesThatMayWorkHaveNoMistake(t *testing.T) {
 		"one host of three": "services:\n" + service("kafka1", edited(noReplicas, "controller.quorum.voters=1@a:9093,2@b:9093,3@c:9093")) +
 			"  ui: {image: ui}\n  exporter: {image: exporter}\n",
 		"voters from a variable": "services:\n" + service("kafka1", edited(noReplicas, "controller.quorum.voters=${VOTERS}")),
-		"each node of a swarm": "services:\n" + service("kafka1", "zookeeper.connect=zk:2181\nadvertised.listeners=PLAINTEXT://k.invalid:9092", "deploy: {mode: global}") +
-			"  zk: {image: zookeeper}\n",
-		"a host from a command": edited(healthy, "advertised.listeners=INTERNAL://:9092,CLIENTS://_{HOSTNAME_COMMAND}:9094"),
+		"each node of a swarm":   strings.NewReplacer("ports: ", "deploy: {mode: global}\n    ports: ", "FACTOR: 1", "FACTOR: 3").Replace(withZooKeeper),
+		"a host from a command":  edited(healthy, "advertised.listeners=INTERNAL://:9092,CLIENTS://_{HOSTNAME_COMMAND}:9094"),
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		t.Run(name, func(t *testing.T) { newGate(t, files[name]).expectNothingUnchecked() })

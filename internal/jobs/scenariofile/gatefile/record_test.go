@@ -44,6 +44,7 @@ ssl.keystore.location=/nowhere
       compression.type: lz4
       ldap.java.naming.security.credentials: present
       ldap.refresh.interval.ms: 60000
+      log.dirs: /nowhere
       max.connections: 100
       sasl.kerberos.service.name: present
       ssl.keystore.location: present
@@ -60,21 +61,22 @@ func TestValuesThatOnlyResembleSecretsOrHaveNoSingleSizeAreCompared(t *testing.T
 	_, pool, _ := strings.Cut(resource, "---")
 	withOAuth := strings.Replace(resource, "{type: tls}",
 		"{type: oauth, accessTokenIsJwt: true, jwksEndpointUri: MARKER, maxSecondsWithoutReauthentication: 3600}", 1)
-	withAddresses := strings.Replace(resource, "tls: true",
-		"tls: true, configuration: {bootstrap: {nodePort: 32100}, brokers: [{broker: 0, advertisedHost: k.invalid}]}", 1)
+	withAddresses := strings.NewReplacer("bootstrap: {}", "bootstrap: {nodePort: 32100}",
+		"broker: 0", "broker: 0, advertisedHost: k.invalid").Replace(resource)
+	const apps = "spec.kafka.listeners.apps."
 	for _, c := range []struct{ config, old, replacement, key string }{
 		{healthy + "super.users=User:user_id=42", "=42", "=43", "super.users"},
 		{strings.ReplaceAll(healthy, "INTERNAL", "PASSWORD"), "kafka1.invalid:9094", "localhost:9094", "advertised.listeners"},
 		{strings.ReplaceAll(healthy, "kafka1.invalid", "token.enduser.info"), "info:9094", "info:9049", "advertised.listeners"},
 		{"services:\n" + service("kafka1", healthy+"heap.opts=-XX:MaxRAMPercentage=70"), "=70", "=1", "heap"},
 		{resource + "---" + pool + "    jvmOptions: {-Xmx: 8g}\n", "8g", "16m", "heap"},
-		{strings.Replace(resource, "simple", "opa, allowOnError: false", 1), "Error: false", "Error: true", "authorization.allowOnError"},
-		{withOAuth, "Reauthentication: 3600", "Reauthentication: 3", "listener.name.apps-9093.authentication.maxSecondsWithoutReauthentication"},
-		{withOAuth, "IsJwt: true", "IsJwt: false", "listener.name.apps-9093.authentication.accessTokenIsJwt"},
-		{strings.Replace(withAddresses, "apps", "token", 1), "k.invalid", "localhost", "listener.name.token-9093.addresses"},
-		{withOAuth, "jwksEndpointUri: MARKER, ", "", "listener.name.apps-9093.authentication.jwksEndpointUri"},
-		{withAddresses, "advertisedHost: k.invalid", "advertisedHost: localhost", "listener.name.apps-9093.addresses"},
-		{withAddresses, "nodePort: 32100", "nodePort: 32101", "listener.name.apps-9093.addresses"},
+		{strings.Replace(resource, "simple", "opa, allowOnError: false", 1), "Error: false", "Error: true", "spec.kafka.authorization.allowOnError"},
+		{withOAuth, "Reauthentication: 3600", "Reauthentication: 3", apps + "authentication.maxSecondsWithoutReauthentication"},
+		{withOAuth, "IsJwt: true", "IsJwt: false", apps + "authentication.accessTokenIsJwt"},
+		{strings.Replace(withAddresses, "apps", "token", 1), "k.invalid", "localhost", "spec.kafka.listeners.token.configuration.brokers.0.advertisedHost"},
+		{withOAuth, "jwksEndpointUri: MARKER, ", "", apps + "authentication.jwksEndpointUri"},
+		{withAddresses, "advertisedHost: k.invalid", "advertisedHost: localhost", apps + "configuration.brokers.0.advertisedHost"},
+		{withAddresses, "nodePort: 32100", "nodePort: 32101", apps + "configuration.bootstrap.nodePort"},
 		{"services:\n" + service("kafka1", healthy) + service("kafka2", healthy, "user: x"), "user: x", "profiles: [spare]", "brokers"},
 	} {
 		g := newGate(t, c.config)
@@ -106,23 +108,38 @@ func TestAnyAcceptsEveryValueButNotARemoval(t *testing.T) {
 	g.expectDifferences("max.connections removed any>")
 }
 
-func TestAValueFromDotEnvIsRecordedAsAny(t *testing.T) {
+func TestTheTextAroundAVariableOfDotEnvIsCompared(t *testing.T) {
 	t.Parallel()
 	g := &gate{t: t, dir: t.TempDir()}
-	g.write(".env", "HOST=MARKER\n")
-	g.init("services:\n" + service("kafka1", edited(healthy, "advertised.listeners=INTERNAL://$HOST:9092,CLIENTS://k:9094")))
-	if strings.Count(g.record(), ": any\n") != 1 || strings.Contains(g.record(), "MARKER") || len(g.Notes) != 1 {
-		t.Errorf("notes = %q, want one, and one any in:\n%s", g.Notes, g.record())
+	g.write(".env", "HOST=MARKER\nPORT=9094\nHEAP=1g\n")
+	properties := edited(healthy, "advertised.listeners=INTERNAL://$HOST:9092,CLIENTS://k:${PORT:-9094}\nheap.opts=-Xmx${HEAP:-2g}")
+	compose := "services:\n" + service("kafka1", properties, `ports: ["${PORT}:9094"]`)
+	g.init(compose)
+	if strings.Contains(g.record(), "MARKER") || len(g.Notes) != 1 {
+		t.Errorf("notes = %q, want one, and no value of .env in:\n%s", g.Notes, g.record())
 	}
-	g.write(".env", "")
+	for _, env := range []string{"", "HOST=MARKER2\nPORT=1\n"} {
+		g.write(".env", env)
+		g.expectNothingUnchecked()
+	}
+	g.write("config", strings.Replace(compose, "//k:", "//localhost:", 1))
+	g.expectDifferences("advertised.listeners changed " +
+		"INTERNAL://${...}:9092,CLIENTS://k:${...}>INTERNAL://${...}:9092,CLIENTS://localhost:${...}")
+	g.write("config", strings.Replace(compose, `"${PORT}:`, `"19094:`, 1))
+	g.expectDifferences("service.ports changed ${...}:9094>19094:9094")
+
+	g.write("config", compose)
+	g.replace(`"${...}:9094"`, `"1:9094"`)
 	g.expectNothingUnchecked()
+	g.write(".env", "PORT=2")
+	g.expectDifferences("service.ports changed 1:9094>2:9094")
 }
 
 func TestAGateThatCannotRunNamesItsDifferences(t *testing.T) {
 	t.Parallel()
 	g := newGate(t, edited(healthy, authorizer))
 	g.write("config", healthy)
-	if _, err := g.tryPlan(); !strings.Contains(fmt.Sprint(err), "gate.yaml:10: authorizer.class.name") {
+	if _, err := g.tryPlan(); !strings.Contains(fmt.Sprint(err), "gate.yaml:11: authorizer.class.name") {
 		t.Errorf("plan = %v, want the line of the removed authorizer", err)
 	}
 }
@@ -229,7 +246,7 @@ func TestAProductionFileHasANoteAndWarnsOnlyOfUnknownKeys(t *testing.T) {
 		keys = append(keys, k.Key)
 	}
 	want := []string{"compression.type", "delete.topic.enable", offsetsKey, "heap", "nofile", "version"}
-	if len(p.Warnings) != 1 || !slices.Equal(keys, want) || p.Untested.Note() == "" {
+	if len(p.Warnings) != 1 || !slices.Equal(keys, want) || len(p.Untested.Notes()) != 1 {
 		t.Errorf("warnings = %q, not applied = %q, want one warning, a note and %q", p.Warnings, keys, want)
 	}
 }
@@ -276,24 +293,15 @@ func checkFailureWithSecrets(t *testing.T, target string) {
 	g := newGate(t, properties)
 	g.write("config", properties+"max.connections=900\n")
 	g.replace("100%}", "100%}\n    assert: {connected: 0}")
-	reports := t.TempDir()
-	output := g.run(1, target, "--report", reports)
-	texts := map[string]string{"the gate": string(g.Text), "the output": output}
-	err := filepath.WalkDir(reports, func(path string, entry os.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
-		}
-		content, err := os.ReadFile(path)
-		texts[entry.Name()] += string(content)
+	output := g.runWithoutMarker(1, target)
+	page, err := os.ReadFile(filepath.Join(g.dir, "report", "report.html"))
+	hasProperties := false
+	errWalk := filepath.WalkDir(filepath.Join(g.dir, "report"), func(path string, _ os.DirEntry, err error) error {
+		hasProperties = hasProperties || filepath.Base(path) == "server.properties"
 		return err
 	})
-	if err != nil || texts["server.properties"] == "" || !strings.Contains(texts["report.html"], "max.connections") {
-		t.Errorf("read the report = %v, want the broker's properties and the difference", err)
-	}
-	for name, text := range texts {
-		if at := strings.Index(text, "MARKER"); at >= 0 {
-			t.Errorf("%s has a secret after %q", name, text[max(at-80, 0):at])
-		}
+	if !hasProperties || !strings.Contains(string(page), "max.connections") {
+		t.Errorf("read the report = %v, %v, want the broker's properties and the difference", err, errWalk)
 	}
 	g.accept(output)
 	g.expectDifferences()

@@ -8,7 +8,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -93,9 +95,10 @@ func Read(files, assignments []string) (all []Variant, warnings []string, _ erro
 }
 
 func variants(file string, vars configset.Set) []Variant {
-	lab, err := topology.LoadWith(file, vars.Runs()[0].Configs.Map())
+	first := vars.Runs()[0].Configs.Map()
+	lab, err := topology.LoadWith(file, first)
 	if err != nil {
-		return []Variant{{File: file, Err: err}}
+		return []Variant{{File: file, Err: withDifferences(err, file, first)}}
 	}
 	own := slices.DeleteFunc(slices.Clone(vars), func(v configset.Config) bool {
 		_, declared := lab.Vars[v.Key]
@@ -109,6 +112,15 @@ func variants(file string, vars configset.Set) []Variant {
 		all = append(all, Variant{File: file, Vars: run, Lab: lab, Err: err})
 	}
 	return all
+}
+
+// withDifferences adds to the error of a gate how its config-file differs from "accepted", if its nodes can be read.
+func withDifferences(err error, file string, vars map[string]string) error {
+	nodes, errNodes := topology.LoadNodes(file, vars)
+	if errNodes != nil {
+		return err
+	}
+	return labconfig.FindUntested(netlab.Localize(nodes)).Differences.Explain(err)
 }
 
 // checkEffect refuses a variable that no file declares, or that a file declares and cannot use.

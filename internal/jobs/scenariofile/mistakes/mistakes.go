@@ -78,6 +78,7 @@ func Find(lab *topology.Lab) List {
 			continue
 		}
 		c := newChecker(lab, n)
+		c.checkDeployment()
 		c.checkRoles()
 		c.checkValues()
 		c.checkBounds()
@@ -146,6 +147,11 @@ func withoutRepeats(key, value string) string {
 
 func (c *checker) usesZooKeeper() bool {
 	return c.settings["zookeeper.connect"].Value != "" && c.values[rolesKey] == ""
+}
+
+func (c *checker) isFromFile(key string) bool {
+	_, isOverridden := c.node.ConfigSource.Overrides[key]
+	return !isOverridden
 }
 
 func (c *checker) place(key string) string { return cmp.Or(c.settings[key].Where, c.file.Name) }

@@ -20,7 +20,11 @@ func (c *checker) number(key string) (n int64, isKnown bool) {
 
 // checkBounds finds numbers that are valid alone, but not beside another config.
 func (c *checker) checkBounds() {
-	for _, timer := range []string{"session.timeout.ms", "heartbeat.interval.ms"} {
+	timers := []string{"session.timeout.ms", "heartbeat.interval.ms"}
+	if c.file.IsBefore(3, 7) { // it has no such groups
+		timers = nil
+	}
+	for _, timer := range timers {
 		c.checkOrder("group.consumer.min."+timer, "group.consumer."+timer)
 		c.checkOrder("group.consumer."+timer, "group.consumer.max."+timer)
 	}
@@ -30,8 +34,8 @@ func (c *checker) checkBounds() {
 	const bufferKey, threadsKey = "log.cleaner.dedupe.buffer.size", "log.cleaner.threads"
 	buffer, hasBuffer := c.number(bufferKey)
 	threads, hasThreads := c.number(threadsKey)
-	if hasBuffer && hasThreads && buffer/max(threads, 1) < 1<<20 {
-		why := fmt.Sprintf("%s=%d is less than 1 MiB for each of %s=%d", bufferKey, buffer, threadsKey, threads)
+	if hasBuffer && hasThreads && buffer/max(threads, 1) <= 1<<20 {
+		why := fmt.Sprintf("%s=%d must be above 1 MiB for each of %s=%d", bufferKey, buffer, threadsKey, threads)
 		c.refuseTogether(why, bufferKey, threadsKey)
 	}
 }

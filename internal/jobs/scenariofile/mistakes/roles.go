@@ -26,13 +26,17 @@ func (c *checker) checkRoles() {
 	c.checkVoters()
 	c.checkControllerListeners()
 	c.checkEarlyListeners()
+	c.checkAdvertisedController()
 }
 
 func (c *checker) isController() bool { return slices.Contains(c.list(rolesKey), "CONTROLLER") }
 
-func (c *checker) listenerNames() []string {
+func (c *checker) listenerNames() []string { return c.namesIn(listenersKey) }
+
+// namesIn returns the names in a list of listeners.
+func (c *checker) namesIn(key string) []string {
 	var names []string
-	for _, entry := range c.list(listenersKey) {
+	for _, entry := range c.list(key) {
 		name, _, _ := strings.Cut(entry, "://")
 		names = append(names, name)
 	}

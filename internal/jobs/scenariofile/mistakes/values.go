@@ -17,6 +17,7 @@ import (
 // checkValues applies the checks of a lab's brokers to the file's own values.
 func (c *checker) checkValues() {
 	values := maps.Clone(c.values)
+	maps.DeleteFunc(values, func(key, _ string) bool { return c.isFromFile(key) && c.file.IsOnlyForKafka3(key) })
 	if values[listenersKey] != "" && c.hasAdvertisedAddresses() {
 		// Only brokerlab's broker advertises the listeners that advertised.listeners leaves out.
 		values[listenersKey] = strings.ReplaceAll(values[listenersKey], "://0.0.0.0:", "://127.0.0.1:")
@@ -41,8 +42,8 @@ func (c *checker) hasAdvertisedAddresses() bool {
 
 // version returns a release whose bounds apply to the file. Kafka 4 allows fewer values than Kafka 3.
 func (c *checker) version() string {
-	isBefore4 := func(version string) bool { return version != "" && kafkahome.Before(version, 4, 0) }
-	if c.usesZooKeeper() || isBefore4(c.file.Release.Version) || isBefore4(c.node.Version) {
+	runsKafka3 := c.node.Version != "" && kafkahome.Before(c.node.Version, 4, 0)
+	if c.usesZooKeeper() || c.file.IsBefore(4, 0) || runsKafka3 {
 		return "3.9.1"
 	}
 	return kafkahome.Default

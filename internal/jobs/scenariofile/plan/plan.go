@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gateclients"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/mistakes"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
@@ -31,9 +32,10 @@ type Plan struct {
 	// Unapplied names the configs that the lab does not test, although they could affect clients. A run leaves them
 	// unchecked.
 	Unapplied []string
-	// Untested and Mistakes are about the config-files.
-	Untested labconfig.Untested
-	Mistakes mistakes.List
+	// Untested, Mistakes and IdleListeners are about the config-files.
+	Untested      labconfig.Untested
+	Mistakes      mistakes.List
+	IdleListeners gateclients.IdleListeners
 
 	path string
 	set  map[string]string
@@ -73,7 +75,7 @@ func New(path string, lab *topology.Lab, o Flags) (*Plan, error) {
 	err = errors.Join(err, aclsource.CheckLab(lab))
 	untested := labconfig.FindUntested(lab)
 	if err != nil {
-		return nil, withDifferences(err, untested.Differences)
+		return nil, untested.Differences.Explain(err)
 	}
 	p := &Plan{File: lab, Untested: untested, Implemented: o.Implemented, path: path, set: o.Set}
 	p.planSteps()
@@ -81,24 +83,17 @@ func New(path string, lab *topology.Lab, o Flags) (*Plan, error) {
 	err = errors.Join(c.checkImplemented(), c.checkConfigs(), c.checkSteps(), c.checkEntities(), c.checkPush(), c.checkApps(), c.checkReal(),
 		c.checkCertificates(), c.checkLogins(), c.checkSubscribers())
 	if err != nil {
-		return nil, withDifferences(err, untested.Differences)
+		return nil, untested.Differences.Explain(err)
 	}
 	p.Mistakes = mistakes.Find(lab)
-	ofScenario := slices.Concat(p.defaultSuperUsers(), p.ineffectiveDeletions())
+	p.IdleListeners = gateclients.FindIdle(lab)
+	ofScenario := slices.Concat(p.defaultSuperUsers(), p.ineffectiveDeletions(), p.IdleListeners.Lines())
 	p.Unapplied = slices.Concat(p.Mistakes.Unchecked(), p.Untested.UncheckedLines(), ofScenario)
 	p.Warnings = slices.Concat(p.Untested.WarningsBesideNote(c.warnings), ofScenario, p.Mistakes.Lines())
 	if err := p.addRunner(); err != nil {
 		return nil, err
 	}
 	return p, nil
-}
-
-// withDifferences adds the differences from a gate's record to its error, because one of them is the likely cause.
-func withDifferences(err error, differences labconfig.Differences) error {
-	for _, line := range differences.Lines() {
-		err = errors.Join(err, errors.New(line))
-	}
-	return err
 }
 
 // Flags holds what the command line adds to a file.

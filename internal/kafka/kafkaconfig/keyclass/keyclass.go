@@ -47,6 +47,8 @@ const (
 	Quorum      Subject = "KRaft settings"
 	ZooKeeper   Subject = "ZooKeeper settings"
 	Replicas    Subject = "replica counts"
+	// Unusable is the subject of no key, but of a value that is known only on its machine, or valid only for its release.
+	Unusable Subject = "values that are unknown here or invalid in Kafka 4"
 )
 
 // The subjects of class [External].
@@ -75,6 +77,7 @@ func rows() []row {
 			engine.bootstrap.servers metadata.bootstrap.servers`},
 		{Machine, Stores, `ssl.*store.location ssl.*store.password ssl.*store.type ssl.*store.filename ssl.*store.credentials
 			ssl.key.password ssl.keystore.key ssl.keystore.certificate.chain ssl.truststore.certificates`},
+		{Machine, Unusable, ``},
 		{Machine, NodeID, `node.id broker.id`},
 		{Machine, Quorum, `cluster.id process.roles controller.listener.names controller.quorum.voters early.start.listeners
 			controller.quorum.bootstrap.servers controller.quorum.auto.join.enable sasl.mechanism.controller.protocol`},

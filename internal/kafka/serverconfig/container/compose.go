@@ -48,6 +48,10 @@ type Service struct {
 	// The limits of a Compose service, as they are written. Descriptors is the hard limit, to which a JVM raises its own.
 	Memory, Descriptors Variable
 	Replicas            Variable // the number of a Compose service's containers
+
+	// Network has the fields that decide how clients reach a Compose service, by their paths, such as ports or
+	// networks.backend.aliases. A list has commas between its items.
+	Network map[string]Variable
 }
 
 // Mounts are the files and directories of the host in a container, by their path in the container.
@@ -159,6 +163,7 @@ func (p *project) service(s *Service, fields any) (problems error) {
 		s.Replicas.Value = Placeholder
 	}
 	p.addLimits(s, fields)
+	p.addNetwork(s, fields)
 	p.addArgs(s, "entrypoint", spec.Entrypoint)
 	p.addArgs(s, "command", spec.Command)
 	for _, volume := range spec.Volumes {
@@ -251,8 +256,11 @@ func (p *project) envFile(s scope, into map[string]Variable, name string, raw bo
 	err = cmp.Or(err, s.parseEnv(into, p.shown(name), text, raw))
 	dotEnv := p.shown(".env")
 	for key, v := range into {
-		v.FromDotEnv = v.FromDotEnv || v.File == dotEnv
-		into[key] = v
+		if v.File == dotEnv {
+			v.FromDotEnv = true
+			v.Template = Placeholder
+			into[key] = v
+		}
 	}
 	return err
 }

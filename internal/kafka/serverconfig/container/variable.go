@@ -24,6 +24,8 @@ type Variable struct {
 	Assumed string // a variable whose default was used, although it may be set where the container starts
 
 	FromDotEnv bool // the value, or a part of it, is from a Compose project's .env
+	// Template is Value with a [Placeholder] for each variable that was replaced. It is "" if there is none.
+	Template string
 }
 
 // Lookup returns a variable of the environment in which the container starts. A nil Lookup is an environment that is not known.
@@ -74,7 +76,9 @@ func (s scope) expand(v Variable, text string, evaluate func(string, template.Ma
 	for _, m := range reference.FindAllStringSubmatch(text, -1) {
 		needed[m[1]+m[2]] = true
 	}
+	hasVariables := false
 	lookup := func(name string) (string, bool) {
+		hasVariables = true
 		found, set := s.get(name)
 		switch *s.inserted += len(found.Value); {
 		case *s.inserted > maxExpanded:
@@ -90,7 +94,11 @@ func (s scope) expand(v Variable, text string, evaluate func(string, template.Ma
 	}
 	value, err := evaluate(text, lookup)
 	if err != nil {
-		value, err = evaluate(provider.ReplaceAllStringFunc(text, func(m string) string { return "$$" + strings.TrimLeft(m, "$") }), lookup)
+		text = provider.ReplaceAllStringFunc(text, func(m string) string { return "$$" + strings.TrimLeft(m, "$") })
+		value, err = evaluate(text, lookup)
+	}
+	if hasVariables && err == nil {
+		v.Template, _ = evaluate(text, func(string) (string, bool) { return Placeholder, true }) // the text is valid
 	}
 	if v.Value = value; err != nil {
 		v.Value, v.Unknown = Placeholder, "Compose refuses a ${…} in it (write a literal $ as $$)"
@@ -115,5 +123,6 @@ func (s scope) inherit(v Variable) Variable {
 		found = s.missing(v.Name)
 	}
 	found.Name, found.File, found.Line = v.Name, v.File, v.Line
+	found.Template = Placeholder
 	return found
 }

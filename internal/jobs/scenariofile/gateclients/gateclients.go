@@ -1,0 +1,189 @@
+// Package gateclients makes up the applications of a gate, for each listener of a broker's config. It also finds the
+// listeners of an existing gate that have none.
+package gateclients
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// The addresses of the made-up applications.
+const (
+	ipv4Range = "10.1.0.0/16"
+	ipv6Range = "fd00:1::/64"
+)
+
+// application is the made-up producers and consumers of one listener. Each has its own topic, so that the ACLs for one
+// listener's anonymous clients do not cover another's.
+type application struct {
+	name      string
+	listener  string
+	protocol  string        // stated, as the mechanism is, because real clients would not follow a change in the file
+	mechanism string        // "" if the listener has none with passwords
+	user      topology.User // the zero value for anonymous clients
+	principal string
+	from      string // the range of its addresses; "" for any
+	to        string // its broker; "" for all
+}
+
+// Set is the applications of some listeners of one broker.
+type Set struct {
+	applications []*application
+	config       *serverconfig.Config
+}
+
+// New returns an application for each client listener.
+func New(config *serverconfig.Config) (*Set, error) {
+	s := &Set{config: config}
+	for _, l := range clientListeners(config) {
+		if err := s.add(l, nil); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+func clientListeners(config *serverconfig.Config) []serverconfig.Listener {
+	return slices.DeleteFunc(slices.Clone(config.ForUsers().Listeners), func(l serverconfig.Listener) bool {
+		return strings.EqualFold(l.Name, config.Properties["control.plane.listener.name"])
+	})
+}
+
+// Listeners returns the names of the listeners that have an application.
+func (s *Set) Listeners() []string {
+	var names []string
+	for _, a := range s.applications {
+		names = append(names, a.listener)
+	}
+	return names
+}
+
+// compacts reports whether the broker's topics refuse the applications' records, which have no key.
+func (s *Set) compacts() bool {
+	return slices.Contains(kafkaconfig.SplitList(s.config.Properties["log.cleanup.policy"]), "compact")
+}
+
+// add adds the application of a listener. taken are the names of a gate's groups and topics.
+func (s *Set) add(l serverconfig.Listener, taken []string) error {
+	a := &application{name: s.freeName(l.Name, taken), listener: l.Name, protocol: l.Protocol}
+	if sharesPort(s.config, l) {
+		a.from = ipv4Range
+		if strings.Contains(l.Host, ":") {
+			a.from = ipv6Range
+		}
+	}
+	if err := a.authenticate(s.config, l.Listener); err != nil {
+		return err
+	}
+	s.applications = append(s.applications, a)
+	return nil
+}
+
+var notInName = regexp.MustCompile(`[^a-z0-9]+`)
+
+// freeName returns the start of the names of a listener's groups and topic.
+func (s *Set) freeName(listener string, taken []string) string {
+	const maxLength = 26 // leaves room for a number and "-consumers" in the name of a group
+	stem := notInName.ReplaceAllString(strings.ToLower(listener), "-")
+	stem = strings.Trim(stem[:min(len(stem), maxLength)], "-")
+	isTaken := func(name string) bool {
+		a := &application{name: name}
+		own := append(a.groups(), a.topic())
+		isInGate := slices.ContainsFunc(own, func(ownName string) bool { return slices.Contains(taken, ownName) })
+		return isInGate || slices.ContainsFunc(s.applications, func(other *application) bool { return other.name == name })
+	}
+	name := stem
+	for number := len(s.applications) + 1; name == "" || isTaken(name); number++ {
+		name = stem + strconv.Itoa(number)
+	}
+	return name
+}
+
+func (a *application) topic() string { return a.name + "-events" }
+
+func (a *application) groups() []string {
+	return []string{a.name + "-producers", a.name + "-consumers"}
+}
+
+// sharesPort reports whether a listener has the port of another, which Kafka allows for one IPv4 and one IPv6 address.
+func sharesPort(config *serverconfig.Config, l serverconfig.Listener) bool {
+	return slices.ContainsFunc(config.Listeners, func(other serverconfig.Listener) bool { return other.Port == l.Port && other.Name != l.Name })
+}
+
+// authenticate gives the application a user that the listener accepts, and that user's principal.
+func (a *application) authenticate(config *serverconfig.Config, l principal.Listener) error {
+	madeUp := a.name + "-app"
+	switch {
+	case l.SASL():
+		a.user.Name = madeUp
+		if i := slices.IndexFunc(l.Mechanisms, func(m string) bool { return slices.Contains(l.LabMechanisms(), m) }); i >= 0 {
+			a.mechanism = l.Mechanisms[i]
+		}
+		usesPlain := a.mechanism == "PLAIN" || a.mechanism == "" // a lab has PLAIN in place of other mechanisms
+		if user := plainUser(config, l); usesPlain && topology.ValidUserName(user.Name) {
+			a.user = user
+		}
+		a.principal = "User:" + a.user.Name
+		return nil
+	case !l.UsesCertificate():
+		a.principal = principal.Anonymous
+		return nil
+	}
+	superUsers, _ := acl.ParseSuperUsers(config.SuperUsers) // validating the scenario reports the error
+	for subject := range l.Rules.SampleSubjects(madeUp) {
+		name, err := l.Principal(principal.Credential{Subject: subject})
+		if err != nil {
+			continue
+		}
+		_, isSuperUser := superUsers[name]
+		testsRule := name != "User:"+subject && !isSuperUser // its ACLs stop matching if that rule changes
+		if testsRule || a.principal == "" {
+			a.user = topology.User{Name: madeUp, DN: subject}
+			a.principal = name
+		}
+		if testsRule {
+			break
+		}
+	}
+	if a.principal != "" {
+		return nil
+	}
+	key := serverconfig.ListenerKey(config.Properties, l.Name, "ssl.principal.mapping.rules")
+	return fmt.Errorf("%s: %s: found no certificate subject that these rules accept; give other rules with --set", config.Where(key), key)
+}
+
+// plainUser returns a user who has a PLAIN password on a listener, or the zero value. It prefers one that ACLs apply to.
+// The user has a password only if that is from --set, because a lab takes those of the file by itself.
+func plainUser(config *serverconfig.Config, l principal.Listener) topology.User {
+	key := serverconfig.ListenerKey(config.Properties, l.Name, "plain.sasl.jaas.config")
+	modules, _ := jaas.Parse(config.Properties[key]) // validating the scenario reports these errors
+	superUsers, _ := acl.ParseSuperUsers(cmp.Or(config.SuperUsers, netlab.SuperUsers))
+	passwords := jaas.PlainUsers(modules)
+	var user topology.User
+	for _, name := range slices.Sorted(maps.Keys(passwords)) {
+		if strings.Contains(passwords[name], "${") {
+			continue
+		}
+		user.Name = name
+		if _, isSuperUser := superUsers["User:"+name]; !isSuperUser {
+			break
+		}
+	}
+	if serverconfig.IsOverridden(config, key) {
+		user.Password = passwords[user.Name]
+	}
+	return user
+}

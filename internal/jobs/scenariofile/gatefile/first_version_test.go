@@ -1,0 +1,69 @@
+package gatefile_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gatefile"
+)
+
+// releasedGate copies a gate that lab init of 0.8.0 wrote, and returns it with the text of its config.
+func releasedGate(t *testing.T, format string) (g *gate, config string) {
+	t.Helper()
+	g = &gate{t: t, dir: t.TempDir()}
+	read := func(name string) []byte {
+		content, err := os.ReadFile(filepath.Join("testdata", "f4c1385b", format+"."+name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		g.write(name, string(content))
+		return content
+	}
+	g.write(".env", "PORT=9094\n")
+	g.Gate = &gatefile.Gate{Text: read("gate.yaml")}
+	return g, string(read("config"))
+}
+
+func TestAReleasedGatePassesWithANoteAndCanBeUpgraded(t *testing.T) {
+	t.Parallel()
+	for _, format := range []string{"properties", "compose", "strimzi"} {
+		g, _ := releasedGate(t, format)
+		if output := g.run(0); strings.Count(output, "accepted-version") != 1 {
+			t.Errorf("%s: output = %s, want one note on the version", format, output)
+		}
+		g.replace("    accepted:\n", "    accepted-version: 2\n    accepted:\n")
+		g.accept(g.run(2))
+		if format == "compose" { // its image has no tag, which only the second version judges
+			g.override(map[string]string{"process.roles": ""})
+		}
+		g.expectNothingUnchecked()
+	}
+}
+
+// 0.8.0 exited 2 after each of these edits.
+func TestAReleasedGateStillStopsItsChanges(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ format, old, replacement string }{
+		{"properties", "kafka1.invalid:9094", "localhost:9094"},
+		{"properties", "max.connections=100", "max.connections=90"},
+		{"properties", "ssl.keystore.password=x\n", ""},
+		{"compose", "-Xmx1g", "-Xmx2g"},
+		{"compose", "HOURS: 168", "HOURS: ${HOURS}"},
+		{"compose", "${LIMIT:-500}", "${LIMIT:-50}"},
+		{"compose", "${RACK_HOST}", "${RACK_HOST:-localhost}"},
+		{"compose", "OUT:PLAINTEXT", "OUT:SSL"},
+		{"strimzi", "nodePort: 32100", "nodePort: 32101"},
+		{"strimzi", "advertisedHost: k.invalid", "advertisedHost: localhost"},
+		{"strimzi", "allowOnError: false", "allowOnError: true"},
+		{"strimzi", "accessTokenIsJwt: true", "accessTokenIsJwt: false"},
+		{"strimzi", "replicas: 3", "replicas: 4"},
+	} {
+		g, config := releasedGate(t, c.format)
+		g.write("config", strings.Replace(config, c.old, c.replacement, 1))
+		if p, err := g.tryPlan(); err == nil && len(p.Unapplied) == 0 {
+			t.Errorf("%s: nothing is unchecked after %q became %q", c.format, c.old, c.replacement)
+		}
+	}
+}

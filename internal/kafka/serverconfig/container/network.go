@@ -1,0 +1,76 @@
+package container
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/template"
+)
+
+// addNetwork reads [Service.Network]. It checks no types, as [project.addLimits] does not.
+func (p *project) addNetwork(s *Service, fields any) {
+	service, _ := fields.(map[string]any)
+	s.Network = map[string]Variable{}
+	add := func(path, text string) {
+		field, _, _ := strings.Cut(path, ".")
+		if text != "" {
+			s.Network[path] = p.expand(p.place(s.Name, field, text), text, template.Substitute)
+		}
+	}
+	for _, field := range []string{"hostname", "container_name", "network_mode"} {
+		add(field, listText(service[field]))
+	}
+	add("ports", portsText(service["ports"]))
+	networks, _ := service["networks"].(map[string]any) // compose-go has converted a list
+	add("networks", strings.Join(slices.Sorted(maps.Keys(networks)), ","))
+	for name, network := range networks {
+		settings, _ := network.(map[string]any)
+		for field, value := range settings {
+			add("networks."+name+"."+field, listText(value))
+		}
+	}
+}
+
+// listText returns a scalar, or the items of a list with commas between them.
+func listText(value any) string {
+	items, isList := value.([]any)
+	if !isList && value != nil {
+		items = []any{value}
+	}
+	var texts []string
+	for _, item := range items {
+		texts = append(texts, fmt.Sprint(item))
+	}
+	return strings.Join(texts, ",")
+}
+
+// portsText returns the sorted ports in the short syntax. compose-go has converted those without variables to the long one.
+func portsText(value any) string {
+	ports, _ := value.([]any)
+	var texts []string
+	for _, port := range ports {
+		long, isLong := port.(map[string]any)
+		if !isLong {
+			texts = append(texts, fmt.Sprint(port))
+			continue
+		}
+		parts := []string{listText(long["host_ip"]), listText(long["published"]), listText(long["target"])}
+		text := strings.Join(slices.Delete(parts, 0, countLeadingEmpty(parts)), ":")
+		if protocol := cmp.Or(listText(long["protocol"]), "tcp"); protocol != "tcp" {
+			text += "/" + protocol
+		}
+		if long["mode"] == "host" {
+			text += " (host mode)"
+		}
+		texts = append(texts, text)
+	}
+	slices.Sort(texts)
+	return strings.Join(texts, ",")
+}
+
+func countLeadingEmpty(texts []string) int {
+	return max(slices.IndexFunc(texts, func(text string) bool { return text != "" }), 0)
+}

@@ -1,0 +1,207 @@
+package serverconfig
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
+)
+
+// Field is a value of a deployment that decides who reaches a broker, and that is no broker config.
+type Field struct {
+	Setting
+
+	Kind FieldKind
+	// Name is the end of the field's key. It lacks the names that the user gave to a listener, a pool or a network.
+	Name string
+}
+
+// FieldKind says whether a field can hold a secret.
+type FieldKind int
+
+// The kinds of fields.
+const (
+	PlainField     FieldKind = iota // its schema allows only a choice, a name or an address
+	ReferenceField                  // it names a Kubernetes secret, or an entry of one
+	TextField                       // it is free text or unknown, as an annotation is
+)
+
+// The prefixes of the keys of [File.Fields]. Gates store them.
+const (
+	servicePrefix = "service."
+	kafkaPrefix   = "spec.kafka."
+	poolPrefix    = "KafkaNodePool."
+)
+
+// Fields returns the ports, names and networks of a Compose service. Of a Kafka resource, it returns the fields of the
+// listeners, of the authorization and of the listeners' service templates, except those that Settings has.
+func (f *File) Fields() map[string]*Field { return f.fields }
+
+var fieldKey = regexp.MustCompile(`\A(service|spec\.kafka|KafkaNodePool)\.`)
+
+// IsFieldKey reports whether a key has the form of those of [File.Fields].
+func IsFieldKey(key string) bool { return fieldKey.MatchString(key) }
+
+var plainNetworkField = regexp.MustCompile(`\A[a-z_]+\z|\.(aliases|ipv[46]_address|link_local_ips)\z`)
+
+func networkFields(s *container.Service) map[string]*Field {
+	fields := map[string]*Field{}
+	for path, v := range s.Network {
+		field := &Field{
+			Setting: Setting{Value: v.Value, Where: place(v), FromDotEnv: v.FromDotEnv, Template: v.Template},
+			Name:    path[strings.LastIndex(path, ".")+1:],
+		}
+		if !plainNetworkField.MatchString(path) {
+			field.Kind = TextField
+		}
+		fields[servicePrefix+path] = field
+	}
+	return fields
+}
+
+// These patterns match the path of a field below a listener, the authorization or a template.
+var (
+	// harmlessField changes nothing for clients.
+	harmlessField = regexp.MustCompile(anyPath(`configuration\.(bootstrap|brokers\.\w+)\.labels`,
+		`configuration\.(perBrokerLabelsTemplate|finalizers)`, `\w+Service\.metadata\.labels`))
+	// configField is among the settings, as Kafka's config.
+	configField = regexp.MustCompile(anyPath(`name|port|tls|superUsers|authorizerClass`,
+		`configuration\.(maxConnections|maxConnectionCreationRate)`))
+	plainField = regexp.MustCompile(anyPath(`(authentication\.)?type`,
+		`configuration\.(class|externalTrafficPolicy|loadBalancerSourceRanges|ipFamilyPolicy|ipFamilies)`,
+		`configuration\.(preferredNodePortAddressType|hostTemplate|advertised(Host|Port)Template)`,
+		`configuration\.(bootstrap|brokers\.\w+)\.(alternativeNames|host|advertisedHost|loadBalancerIP|externalIPs)`,
+		`configuration\.parentRefs\.\d+\.(kind|group|name|namespace|sectionName)`,
+		`networkPolicyPeers\.\d+\.ipBlock\.(cidr|except)`,
+		`networkPolicyPeers\.\d+\.(pod|namespace)Selector\.(matchLabels\..+|matchExpressions\.\d+\.(key|operator|values))`))
+	referenceField = regexp.MustCompile(anyPath(`(configuration\.brokerCertChainAndKey|authentication\.(clientSecret|secrets\.\d+)|` +
+		`(authentication\.)?tlsTrustedCertificates\.\d+)\.(secretName|certificate|key)`))
+)
+
+func anyPath(patterns ...string) string { return `\A(` + strings.Join(patterns, "|") + `)\z` }
+
+// Aliases can make a short document endless.
+const (
+	maxFieldNodes = 20_000
+	maxFieldPath  = 1000 // bytes
+)
+
+// fieldReader collects the fields of a Kafka resource.
+type fieldReader struct {
+	strimzi
+
+	found map[string]*Field
+	nodes int // that were read
+}
+
+// strimziFields returns the [File.Fields] of a Kafka resource. text is the whole file, whose node pools may have
+// templates of their own. If a part cannot be read, that text is the only field, so that any change of it shows.
+func strimziFields(name, text string, resource yaml.Node) map[string]*Field {
+	r := &fieldReader{strimzi: strimzi{name: name}, found: map[string]*Field{}}
+	for _, l := range r.listenersOf(resource).Content {
+		r.read(kafkaPrefix+"listeners."+r.get(*l, "name").Value+".", "", *l)
+	}
+	kafka := r.get(resource, "spec", "kafka")
+	r.read(kafkaPrefix+"authorization.", "", r.get(kafka, "authorization"))
+	for _, service := range []string{"externalBootstrapService", "perPodService"} {
+		r.read(kafkaPrefix+"template.", service, r.get(kafka, "template", service))
+	}
+	lenient := &strimzi{name: name} // another cluster's pool may be a template
+	for _, pool := range lenient.poolsOf(text, resource) {
+		prefix := poolPrefix + lenient.get(*pool, "metadata", "name").Value + ".template."
+		r.read(prefix, "perPodService", lenient.get(*pool, "spec", "template", "perPodService"))
+	}
+	if r.err != nil {
+		whole := &Field{Setting: Setting{Value: text, Where: r.where(resource)}, Kind: ReferenceField}
+		return map[string]*Field{kafkaPrefix + "unreadable": whole}
+	}
+	return r.found
+}
+
+// read adds the fields at and below a node. Their keys are prefix and their paths.
+func (r *fieldReader) read(prefix, path string, written yaml.Node) {
+	r.nodes++
+	if r.nodes > maxFieldNodes || len(path) > maxFieldPath {
+		r.problem(written, "too many fields")
+	}
+	n := r.get(written)
+	isLeftOut := n.Kind == 0 || harmlessField.MatchString(path) || configField.MatchString(path)
+	if isLeftOut || r.err != nil {
+		return
+	}
+	if text, isValue := r.valueText(n); isValue {
+		r.add(prefix, path, text, written)
+		return
+	}
+	children := r.children(n)
+	for name := range children {
+		r.read(prefix, strings.TrimPrefix(path+"."+name, "."), children[name])
+	}
+}
+
+// valueText returns a scalar, a list of scalars or an empty mapping as text. An empty selector selects every pod.
+func (r *fieldReader) valueText(n yaml.Node) (text string, isValue bool) {
+	switch {
+	case n.Kind == yaml.ScalarNode:
+		return asInKubernetes(n), true
+	case n.Kind == yaml.MappingNode:
+		return "{}", len(n.Content) == 0
+	case len(n.Content) == 0:
+		return "[]", true
+	}
+	var items []string
+	for _, item := range n.Content {
+		scalar := r.get(*item)
+		if scalar.Kind != yaml.ScalarNode {
+			return "", false
+		}
+		r.nodes++
+		items = append(items, asInKubernetes(scalar))
+	}
+	return strings.Join(items, ","), true
+}
+
+// children returns the entries of a mapping, or the items of a list by their indexes. A list of brokers has their IDs
+// in place of those, so that its order makes no difference.
+func (r *fieldReader) children(n yaml.Node) map[string]yaml.Node {
+	if n.Kind == yaml.MappingNode {
+		return r.mapping(n)
+	}
+	byIndex := map[string]yaml.Node{}
+	byBroker := map[string]yaml.Node{}
+	for i, item := range n.Content {
+		byIndex[strconv.Itoa(i)] = *item
+		if id := new(strimzi).get(*item, "broker").Value; brokerID.MatchString(id) {
+			byBroker[id] = *item
+		}
+	}
+	if len(byBroker) == len(byIndex) {
+		return byBroker
+	}
+	return byIndex
+}
+
+var (
+	brokerID = regexp.MustCompile(`\A\d+\z`)
+	// ownID matches the field that only repeats a part of its path.
+	ownID = regexp.MustCompile(`\Aconfiguration\.brokers\.(\d+)\.broker\z`)
+)
+
+func (r *fieldReader) add(prefix, path, text string, n yaml.Node) {
+	if id := ownID.FindStringSubmatch(path); len(id) > 0 && id[1] == text {
+		return
+	}
+	field := &Field{Name: path, Kind: TextField}
+	field.Value = strings.ReplaceAll(text, masked, container.Placeholder)
+	field.Where = r.where(n)
+	switch {
+	case plainField.MatchString(path):
+		field.Kind = PlainField
+	case referenceField.MatchString(path):
+		field.Kind = ReferenceField
+	}
+	r.found[strings.TrimSuffix(prefix+path, ".")] = field
+}

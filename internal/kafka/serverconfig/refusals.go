@@ -1,0 +1,129 @@
+package serverconfig
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
+)
+
+// Refusal is a value that Strimzi's operator or the JVM refuses, so that Kafka never sees it.
+type Refusal struct{ Key, Where, Why string }
+
+// Refusals returns the invalid names and hosts of Strimzi's listeners, and the invalid sizes of the heap. A value with a
+// placeholder is not judged.
+func (f *File) Refusals() []Refusal { return f.refusals }
+
+var strimziListenerName = regexp.MustCompile(`\A[a-z0-9]{1,11}\z`)
+
+// listenerRefusals checks a listener of a Kafka resource.
+func listenerRefusals(file string, listener yaml.Node) []Refusal {
+	s := &strimzi{name: file}
+	name := s.get(listener, "name")
+	var all []Refusal
+	refuse := func(field string, n yaml.Node, why string) {
+		key := kafkaPrefix + "listeners." + name.Value + "." + field
+		all = append(all, Refusal{Key: key, Where: s.where(n), Why: "Strimzi would refuse the resource: " + why})
+	}
+	if !strimziListenerName.MatchString(name.Value) {
+		refuse("name", name, "a listener's name has 1 to 11 lower-case letters and digits")
+	}
+	kind := s.get(listener, "type").Value
+	if !slices.Contains([]string{"internal", "cluster-ip", "nodeport", "loadbalancer"}, kind) {
+		return all
+	}
+	refuseHost := func(field string, n yaml.Node) {
+		if n.Kind != 0 {
+			refuse("configuration."+field, n, "a host is for listeners of type ingress, route or tlsroute, not "+kind)
+		}
+	}
+	configuration := s.get(listener, "configuration")
+	refuseHost("bootstrap.host", s.get(configuration, "bootstrap", "host"))
+	refuseHost("hostTemplate", s.get(configuration, "hostTemplate"))
+	for _, broker := range s.get(configuration, "brokers").Content {
+		refuseHost("brokers."+s.get(*broker, "broker").Value+".host", s.get(*broker, "host"))
+	}
+	return all
+}
+
+// heapSize is an option -Xms or -Xmx of a JVM.
+type heapSize struct{ option, size, where string }
+
+var heapSizeOption = regexp.MustCompile(`\A(-Xm[sx])(.*)`)
+
+// heapSizesOf returns the options of a container, in the order of the JVM's command line.
+func heapSizesOf(variables map[string]container.Variable) []heapSize {
+	var all []heapSize
+	for _, name := range jvmVariables() {
+		v := variables[name]
+		if name == "KAFKA_HEAP_OPTS" && v.Value == "" { // Kafka's script puts its own sizes here
+			all = nil
+		}
+		for option := range strings.FieldsSeq(v.Value) {
+			if m := heapSizeOption.FindStringSubmatch(strings.Trim(option, `"'`)); m != nil {
+				all = append(all, heapSize{option: m[1], size: m[2], where: place(v)})
+			}
+		}
+	}
+	return all
+}
+
+// strimziHeapRefusals checks the jvmOptions of a Kafka resource and of its brokers' node pools.
+func strimziHeapRefusals(name, text string, resource yaml.Node) []Refusal {
+	s := &strimzi{name: name}
+	var all []Refusal
+	specs := append(s.brokerPools(text, resource), s.get(resource, "spec", "kafka"))
+	for i := range specs {
+		var sizes []heapSize
+		for _, option := range []string{"-Xms", "-Xmx"} {
+			if n := s.get(specs[i], "jvmOptions", option); n.Value != "" {
+				sizes = append(sizes, heapSize{option: option, size: n.Value, where: s.where(n)})
+			}
+		}
+		all = append(all, heapRefusals(sizes)...)
+	}
+	return all
+}
+
+// heapRefusals checks the sizes of one JVM. It refuses any that is invalid, and uses the last one of each option.
+func heapRefusals(sizes []heapSize) []Refusal {
+	refusal := func(s heapSize, why string) []Refusal {
+		return []Refusal{{Key: HeapKey, Where: s.where, Why: "Java would not start: " + why}}
+	}
+	last := map[string]heapSize{}
+	for _, s := range sizes {
+		last[s.option] = s
+		if _, err := parseJavaSize(s.size); err != nil && !HasPlaceholder(s.size) {
+			return refusal(s, fmt.Sprintf("invalid %s %.40q (allowed: a whole number with k, m, g or t)", s.option, s.size))
+		}
+	}
+	initial, errInitial := parseJavaSize(last["-Xms"].size)
+	largest, errLargest := parseJavaSize(last["-Xmx"].size)
+	if errors.Join(errInitial, errLargest) == nil && initial > largest {
+		return refusal(last["-Xms"], fmt.Sprintf("-Xms%s is above -Xmx%s", last["-Xms"].size, last["-Xmx"].size))
+	}
+	return nil
+}
+
+var javaSize = regexp.MustCompile(`\A(\d+)([kmgt]?)\z`)
+
+// parseJavaSize reads a size as the JVM does. Unlike Docker, it takes no fraction, and no unit such as Gi or gb.
+func parseJavaSize(text string) (int64, error) {
+	m := javaSize.FindStringSubmatch(strings.ToLower(text))
+	if m == nil {
+		return 0, strconv.ErrSyntax
+	}
+	shift := map[string]int{"k": 10, "m": 20, "g": 30, "t": 40}[m[2]]
+	n, err := strconv.ParseInt(m[1], 10, 64)
+	if err != nil || n > math.MaxInt64>>shift {
+		return 0, strconv.ErrRange
+	}
+	return n << shift, nil
+}
