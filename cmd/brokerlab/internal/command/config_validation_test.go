@@ -3,6 +3,8 @@
 package command
 
 import (
+	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +16,39 @@ func TestValidateWarnsOfAMisspelledConfig(t *testing.T) {
 	code, out, errs := runWithStdin(t, "", "lab", "validate", file)
 	if code != 0 || !strings.Contains(out, "1 node") || !strings.Contains(errs, file+":2: max.conections: unknown property; did you mean max.connections?") {
 		t.Errorf("lab validate = %d, %s%s, want 0 and a warning", code, out, errs)
+	}
+}
+
+func TestValidateWarnsOfSecretsInItsJSONAndCanHideThem(t *testing.T) {
+	validate := func(file string, flags ...string) (out, errs string) {
+		t.Helper()
+		code, out, errs := runWithStdin(t, "", append([]string{"lab", "validate", file, "--format", "json"}, flags...)...)
+		if code != 0 || !json.Valid([]byte(out)) {
+			t.Fatalf("lab validate = %d, %s%s, want 0 and JSON", code, out, errs)
+		}
+		return out, errs
+	}
+	const broker = "nodes: {b: {kind: broker, config: {max.connections: 12345, %s}}}\n"
+	for _, text := range []string{
+		fmt.Sprintf(broker, "ssl.keystore.password: MARKER"),
+		fmt.Sprintf(broker, "example.api.token: MARKER, example.header: Bearer MARKER"),
+		fmt.Sprintf(broker, "broker.rack: a") + "users: {alice: {password: MARKER}}",
+		strings.Replace(fmt.Sprintf(broker, "broker.rack: a"), "{b:", "{x: {kind: exec, cmd: [x, --password, MARKER]}, b:", 1),
+		strings.Replace(fmt.Sprintf(broker, "broker.rack: a"), "{b:", "{x: {kind: exec, cmd: x, env: {DB_SECRET: MARKER}}, b:", 1),
+	} {
+		file, _ := writeLabFile(t, text)
+		if out, errs := validate(file); !strings.Contains(out, "MARKER") || !strings.Contains(errs, "--hide-secrets") {
+			t.Errorf("without the flag: %s%s, want the secret and a warning for %s", out, errs, text)
+		}
+		for _, path := range []string{file, filepath.Dir(file)} {
+			if out, errs := validate(path, "--hide-secrets"); strings.Contains(out+errs, "MARKER") || !strings.Contains(out, "12345") {
+				t.Errorf("with the flag: %s%s, want the limit and no secret for %s", out, errs, text)
+			}
+		}
+	}
+	file, _ := writeLabFile(t, fmt.Sprintf(broker, "broker.rack: a"))
+	if _, errs := validate(file); strings.Contains(errs, "--hide-secrets") {
+		t.Errorf("a lab without secrets warns: %s", errs)
 	}
 }
 

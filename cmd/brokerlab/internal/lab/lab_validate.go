@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gateclients"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/inputs"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/mistakes"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
@@ -19,17 +20,22 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
+type validateOptions struct {
+	format      cli.Format
+	vars        []string
+	hideSecrets bool
+}
+
 func newLabValidate(env cli.Env) *cobra.Command {
-	var f cli.Format
-	var vars []string
+	var o validateOptions
 	c := &cobra.Command{
 		Use:   "validate FILE|DIR …",
 		Short: "Check lab files and report each problem with its line and column",
 		Long: `Check lab files and scenario files without building anything. Root is not needed. A DIR stands for the lab files below it
 (*.yaml and *.yml); other YAML files are named as skipped.
 
-For one FILE, --format json prints the lab with all defaults applied. For several files, a DIR or several values of a variable, it
-prints the lists files and skipped.
+For one FILE, --format json --hide-secrets prints the lab with all defaults applied. For several files, a DIR or several values of a
+variable, it prints the lists files and skipped. Without --hide-secrets, that JSON has the files' passwords, and a warning says so.
 
 The config of each broker is checked too: an invalid value is an error, and a key that has no effect, such as a misspelled one,
 is a warning on standard error. So are the Kafka configs that the lab would not apply. ACLs without an authorizer are an
@@ -43,11 +49,12 @@ Exit status: 0 if all files are valid, 2 if one is not.`,
   brokerlab lab validate quickstart.yaml`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, paths []string) error {
-			return cli.DefaultStatus(cli.StatusNotRun, labValidate(env, paths, vars, f))
+			return cli.DefaultStatus(cli.StatusNotRun, o.run(env, paths))
 		},
 	}
-	c.Flags().StringArrayVar(&vars, "var", nil, "set a variable of the files, as `NAME=VALUE`; repeat a name to check each of its values")
-	cli.AddFormat(c, &f)
+	c.Flags().StringArrayVar(&o.vars, "var", nil, "set a variable of the files, as `NAME=VALUE`; repeat a name to check each of its values")
+	c.Flags().BoolVar(&o.hideSecrets, "hide-secrets", false, "with --format json: print [hidden] in place of passwords and other secrets")
+	cli.AddFormat(c, &o.format)
 	return c
 }
 
@@ -72,17 +79,18 @@ type validatedLab struct {
 	*topology.Lab
 	labconfig.Untested
 
-	Mistakes mistakes.List `json:"mistakes,omitempty"`
+	Mistakes      mistakes.List             `json:"mistakes,omitempty"`
+	IdleListeners gateclients.IdleListeners `json:"listenersWithoutClients,omitempty"`
 }
 
-func labValidate(env cli.Env, paths, vars []string, f cli.Format) error {
+func (o *validateOptions) run(env cli.Env, paths []string) error {
 	files, skipped, err := inputs.Find(paths, inputs.LabFiles)
 	if err != nil {
 		return err
 	}
 	progress := cli.NewProgress(env.Stderr)
 	progress.Set("reading " + textfmt.Plural(len(files), "file"))
-	variants, warnings, err := inputs.Read(files, vars)
+	variants, warnings, err := inputs.Read(files, o.vars)
 	progress.Stop()
 	if err != nil {
 		return err
@@ -97,8 +105,11 @@ func labValidate(env cli.Env, paths, vars []string, f cli.Format) error {
 			problems = append(problems, file.Error)
 		}
 	}
+	if o.format == cli.FormatJSON {
+		o.guardSecrets(env, result.Files)
+	}
 	switch {
-	case f != cli.FormatJSON:
+	case o.format != cli.FormatJSON:
 		_, err = io.WriteString(env.Stdout, result.text())
 	case len(variants) > 1 || inputs.IsDirectory(paths[0]):
 		err = cli.PrintJSON(env.Stdout, result)
@@ -109,6 +120,21 @@ func labValidate(env cli.Env, paths, vars []string, f cli.Format) error {
 		return fmt.Errorf("lab file cannot be used:\n%s", strings.Join(problems, "\n"))
 	}
 	return err
+}
+
+// guardSecrets hides the secrets of the files' labs, or warns that they will be printed.
+func (o *validateOptions) guardSecrets(env cli.Env, files []validatedFile) {
+	for _, file := range files {
+		if !file.Valid {
+			continue
+		}
+		hidden, hasSecrets := labconfig.WithoutSecrets(file.Lab.Lab)
+		if o.hideSecrets {
+			file.Lab.Lab = hidden
+		} else if hasSecrets {
+			printWarnings(env, []string{file.title + ": the JSON has passwords or other secrets: add --hide-secrets to leave them out"})
+		}
+	}
 }
 
 // validate checks one file, and prints its warnings.
@@ -128,8 +154,12 @@ func validate(env cli.Env, v *inputs.Variant) validatedFile {
 		return file
 	}
 	file.Valid = true
-	file.Lab = &validatedLab{Lab: v.Lab, Untested: labconfig.FindUntested(netlab.Localize(v.Lab)), Mistakes: mistakes.Find(v.Lab)}
+	local := netlab.Localize(v.Lab)
+	file.Lab = &validatedLab{
+		Lab: v.Lab, Untested: labconfig.FindUntested(local), Mistakes: mistakes.Find(v.Lab), IdleListeners: gateclients.FindIdle(local),
+	}
 	printUntested(env, file.Lab.Untested)
+	fmt.Fprint(env.Stderr, file.Lab.IdleListeners.Edits())
 	return file
 }
 
