@@ -57,7 +57,7 @@ type recordedFile struct {
 	Errors      []struct{ Error string }
 	Connections []struct {
 		ClientAddress, Principal string
-		Opens                    int
+		Opens, OpenAtStart       int
 	}
 }
 
@@ -132,7 +132,7 @@ func TestARecordingCountsShortAndLongLivedConnections(t *testing.T) {
 	if saved.opens("10.2.0.5", "User:alice") == 0 || saved.Coverage.ClusterID == "" || len(saved.Coverage.Nodes) != 1 {
 		t.Errorf("recording = %+v, want the job from the closed history, the cluster and its node", saved)
 	}
-	if !regexp.MustCompile(`PRINCIPAL\n10.3.0.5 +1 +9092 +100 +unidentified`).MatchString(output) {
+	if !regexp.MustCompile(`PRINCIPAL\n10.3.0.5 +1 +9092 +100 +0 +unidentified`).MatchString(output) {
 		t.Errorf("the summary does not begin with the storm:\n%s", output)
 	}
 	if r := diffNarrowed(t, file); r.Code != 1 || !strings.Contains(r.Stdout, "10.2.0.5") {
@@ -145,6 +145,35 @@ func TestARecordingCountsShortAndLongLivedConnections(t *testing.T) {
 	}, "--lab", lab, "--interval", "1h")
 	if r := diffNarrowed(t, file); len(saved.Errors) == 0 || r.Code != 2 || !strings.Contains(strings.Join(strings.Fields(r.Stdout+r.Stderr), " "), "lacks connections") {
 		t.Errorf("after a restart, errors = %v and acls diff = exit %d, want one and 2\n%s%s", saved.Errors, r.Code, r.Stdout, r.Stderr)
+	}
+}
+
+func TestARecordingRanksAStormAboveALargerPoolFromBeforeItsStart(t *testing.T) {
+	t.Parallel()
+	lab := upRecordedLab(t, "broker")
+	// The connections to the SASL listener never log in, so only the kernel counts them.
+	const pool = `for i in $(seq 150); do exec {a}<>/dev/tcp/broker1/9092 {b}<>/dev/tcp/broker1/9094; done; exec sleep 600`
+	harness.Start(t, "lab", "exec", lab, "service", "--", "bash", "-c", pool)
+	kit.Eventually(t, "the pool has connected", func() bool {
+		var list recordedFile
+		out := harness.Brokerlab(t, "connections", "list", "--lab", lab, "--client-address", "10.1.0.5", "--format", "json")
+		return json.Unmarshal([]byte(out.Stdout), &list) == nil && len(list.Connections) == 300
+	})
+	_, saved, output := recordDuring(t, syscall.SIGINT, 0, func() {
+		harness.MustRun(t, "", harness.BinaryPath(t), "lab", "exec", lab, "storm", "--", "bash", "-c", hundredConnections)
+	}, "--lab", lab, "--interval", "1h")
+	if first := saved.Connections[0]; first.ClientAddress != "10.3.0.5" || first.Opens != 100 || first.OpenAtStart != 0 {
+		t.Errorf("the first row = %+v, want the storm's 100 new opens\n%s", first, output)
+	}
+	for _, principal := range []string{"User:ANONYMOUS", ""} {
+		if n := saved.opens("10.1.0.5", principal); n != 150 {
+			t.Errorf("the pool has %d opens with the principal %q, want 150", n, principal)
+		}
+	}
+	for _, c := range saved.Connections {
+		if c.ClientAddress == "10.1.0.5" && c.OpenAtStart != c.Opens {
+			t.Errorf("a row of the pool = %+v, want all of its connections open at the start", c)
+		}
 	}
 }
 

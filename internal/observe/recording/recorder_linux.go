@@ -19,7 +19,7 @@ import (
 
 // Recording is the result of [Record].
 type Recording struct {
-	Rows     []*Row // the largest first
+	Rows     []*Row // those with the most new opens first
 	Coverage snapshot.Coverage
 	Kafka    []*target.Listing // the processes at the start
 	Gap      error             // the first reason why it is incomplete, as an [admin.BrokerError]
@@ -28,7 +28,8 @@ type Recording struct {
 	nodes               map[int32]*target.Listing
 	kernel              map[int32]*kernelsource.Observer
 	after, incarnations map[int32]int64 // of each broker's closed history
-	tally               tally
+	tally               *tally
+	atStart             map[Row]int64 // the kernel's counts after the first poll
 }
 
 // Record records the connections that clients open to the nodes of s. It polls the nodes at each interval, until the
@@ -37,7 +38,7 @@ type Recording struct {
 func Record(ctx context.Context, s *observe.Source, duration, interval time.Duration, progress func(elapsed time.Duration)) (*Recording, error) {
 	r := &Recording{
 		source: s, nodes: map[int32]*target.Listing{}, kernel: map[int32]*kernelsource.Observer{},
-		after: map[int32]int64{}, incarnations: map[int32]int64{}, tally: tally{counts: map[Row]int64{}, recent: map[string]sighting{}},
+		after: map[int32]int64{}, incarnations: map[int32]int64{}, tally: newTally(),
 	}
 	for _, p := range slices.Concat(s.Processes, s.Brokers) {
 		listing, err := p.List(ctx)
@@ -65,6 +66,7 @@ func Record(ctx context.Context, s *observe.Source, duration, interval time.Dura
 	if r.Gap != nil {
 		return nil, errors.New("nothing is saved")
 	}
+	r.atStart = r.kernelOpens()
 	r.Kafka = s.Listed
 	r.Coverage = s.Coverage
 	if slices.ContainsFunc(r.Kafka, func(listing *target.Listing) bool {
@@ -126,22 +128,17 @@ func (r *Recording) finish() {
 	if len(r.tally.counts) == MaxRows {
 		r.gap(kafkalist.UnknownNode, fmt.Sprintf("it reached the limit of %d combinations of address, listener, principal and software", MaxRows))
 	}
-	rest := map[Row]int64{}
+	rest := r.kernelOpens()
 	for row, n := range r.tally.counts {
+		row.OpenAtStart = r.tally.atStart[row]
 		row.Opens = n
 		r.Rows = append(r.Rows, &row)
-		rest[Row{NodeID: row.NodeID, ClientAddress: row.ClientAddress, LocalPort: row.LocalPort}] -= n
-	}
-	for id, kernel := range r.kernel {
-		counts, err := kernel.Opens()
-		if err != nil {
-			r.gap(id, err.Error())
-		}
-		for _, c := range counts {
-			rest[Row{NodeID: id, ClientAddress: c.Addr, LocalPort: c.Port}] += c.Count
-		}
+		rest[row.source()] -= n
+		r.atStart[row.source()] -= row.OpenAtStart
 	}
 	for row, n := range rest {
+		// A connection that began between the first poll and the kernel's reading can be identified as a new one.
+		row.OpenAtStart = max(0, min(r.atStart[row], n))
 		if row.Opens = n; n < 0 {
 			r.gap(row.NodeID, "the broker listed connections that the kernel did not count")
 		} else if n > 0 && nameListener(&row, r.nodes[row.NodeID]) {
@@ -149,8 +146,27 @@ func (r *Recording) finish() {
 		}
 	}
 	slices.SortFunc(r.Rows, func(a, b *Row) int {
-		return cmp.Or(cmp.Compare(b.Opens, a.Opens), a.ClientAddress.Compare(b.ClientAddress))
+		return cmp.Or(
+			cmp.Compare(b.NewOpens(), a.NewOpens()),
+			cmp.Compare(b.Opens, a.Opens),
+			a.ClientAddress.Compare(b.ClientAddress),
+		)
 	})
+}
+
+// kernelOpens returns the kernel's count of connections so far, by [Row.source].
+func (r *Recording) kernelOpens() map[Row]int64 {
+	opens := map[Row]int64{}
+	for id, kernel := range r.kernel {
+		counts, err := kernel.Opens()
+		if err != nil {
+			r.gap(id, err.Error())
+		}
+		for _, c := range counts {
+			opens[Row{NodeID: id, ClientAddress: c.Addr, LocalPort: c.Port}] += c.Count
+		}
+	}
+	return opens
 }
 
 // nameListener returns false for a port that is known not to be Kafka's, such as that of JMX.

@@ -28,13 +28,28 @@ type Row struct {
 	SASL             struct {
 		Mechanism string `json:"mechanism"`
 	} `json:"sasl,omitzero"`
-	Opens int64 `json:"opens"`
+	Opens       int64 `json:"opens"`                 // including those of OpenAtStart
+	OpenAtStart int64 `json:"openAtStart,omitempty"` // the connections that were open when the recording began
+}
+
+// NewOpens returns how many connections were opened during the recording.
+func (r *Row) NewOpens() int64 { return r.Opens - r.OpenAtStart }
+
+// source returns the part of r by which the kernel counts.
+func (r *Row) source() Row {
+	return Row{NodeID: r.NodeID, ClientAddress: r.ClientAddress, LocalPort: r.LocalPort}
 }
 
 // tally counts each identified connection once, after it has closed.
 type tally struct {
-	counts map[Row]int64       // the number of connections for each distinct row; Row.Opens is 0 in the keys
-	recent map[string]sighting // the recently seen connections, by node and connection ID
+	counts  map[Row]int64       // the number of connections for each distinct row; the counts are 0 in the keys
+	atStart map[Row]int64       // of those, the connections of the first poll
+	recent  map[string]sighting // the recently seen connections, by node and connection ID
+	first   map[string]bool     // the connections of the first poll, identified or not; nil before that poll
+}
+
+func newTally() *tally {
+	return &tally{counts: map[Row]int64{}, atStart: map[Row]int64{}, recent: map[string]sighting{}}
 }
 
 type sighting struct {
@@ -44,8 +59,14 @@ type sighting struct {
 
 // see takes the connections of one poll. The closed history shortens a long principal, and gives a failed TLS handshake an anonymous one.
 func (t *tally) see(rows []*observe.Row) {
+	if t.first == nil {
+		t.first = map[string]bool{}
+		for _, r := range rows {
+			t.first[idOf(r)] = true
+		}
+	}
 	for _, r := range rows {
-		id := strconv.Itoa(int(r.NodeID)) + " " + r.Key()
+		id := idOf(r)
 		row := t.recent[id].row
 		open := r.End == nil && r.State != "handshaking" && r.State != "authenticating"
 		closed := r.End != nil && r.BytesOut > 0 && r.End.Failure == nil && !strings.HasSuffix(r.Principal, "…")
@@ -66,11 +87,17 @@ func (t *tally) retire(age int) {
 			continue
 		}
 		delete(t.recent, id)
-		if t.counts[*s.row] > 0 || len(t.counts) < MaxRows {
-			t.counts[*s.row]++
+		if t.counts[*s.row] == 0 && len(t.counts) >= MaxRows {
+			continue
+		}
+		t.counts[*s.row]++
+		if t.first[id] {
+			t.atStart[*s.row]++
 		}
 	}
 }
+
+func idOf(r *observe.Row) string { return strconv.Itoa(int(r.NodeID)) + " " + r.Key() }
 
 func rowOf(r *observe.Row) *Row {
 	row := &Row{

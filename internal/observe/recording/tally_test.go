@@ -10,8 +10,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 )
 
-func newTally() *tally { return &tally{counts: map[Row]int64{}, recent: map[string]sighting{}} }
-
 func connection(id int, state, principal, software string) *observe.Row {
 	r := &observe.Row{Local: netip.MustParseAddrPort("10.0.0.1:9092"), Remote: netip.MustParseAddrPort("10.1.0.5:4000")}
 	r.ConnectionID, r.State, r.Principal, r.SoftwareName, r.BytesOut = "10.0.0.1:9092-10.1.0.5:4000-"+strconv.Itoa(id), state, principal, software, 1
@@ -51,6 +49,18 @@ func TestAConnectionIsIdentifiedAtMostOnce(t *testing.T) {
 		if all.counts[*rowOf(open)] != c.want || len(all.counts) > int(min(c.want, 1)) {
 			t.Errorf("%s: counts = %v, want %d of User:a with kgo", name, all.counts, c.want)
 		}
+	}
+}
+
+func TestOnlyTheConnectionsOfTheFirstPollWereOpenAtTheStart(t *testing.T) {
+	t.Parallel()
+	open := func(id int) *observe.Row { return connection(id, "open", "User:a", "kgo") }
+	all := newTally()
+	all.see([]*observe.Row{open(1), connection(2, "handshaking", "User:ANONYMOUS", "")})
+	all.see([]*observe.Row{open(1), open(2), open(3)})
+	all.retire(0)
+	if row := *rowOf(open(1)); all.counts[row] != 3 || all.atStart[row] != 2 {
+		t.Errorf("the tally has %d connections and %d at the start, want 3 and 2", all.counts[row], all.atStart[row])
 	}
 }
 

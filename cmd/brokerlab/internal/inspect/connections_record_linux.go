@@ -37,6 +37,9 @@ read a snapshot also read the file. Needs root and eBPF, which counts every open
 Polls add the principal and software of the connections that they see; Apache Kafka needs --attach for that. The other opens
 are unidentified, and acls diff does not pass if anyone loses a permission from their address.
 
+The summary ranks the addresses by the connections that they opened during the recording. Those that were open at
+its start have their own column, and are in the file too.
+
 Exit status: 0 if the recording is complete, 1 if it is saved but incomplete, 2 if nothing is saved.`,
 		Example: "  sudo brokerlab connections record --lab quickstart --for 3s --output recording.json",
 		Args:    cobra.NoArgs,
@@ -89,13 +92,13 @@ func (o *recordOptions) run(ctx context.Context, env cli.Env) error {
 	if err := cli.WriteOutput("--output", o.output, content.Bytes()); err != nil {
 		return err
 	}
-	top := [][]string{{"ADDRESS", "NODE", "PORT", "OPENS", "PRINCIPAL"}}
+	top := [][]string{{"ADDRESS", "NODE", "PORT", "NEW OPENS", "OPEN AT START", "PRINCIPAL"}}
 	for _, row := range r.Rows[:min(len(r.Rows), 10)] {
-		cells := strings.Fields(fmt.Sprint(row.ClientAddress, row.NodeID, row.LocalPort, row.Opens))
+		cells := strings.Fields(fmt.Sprint(row.ClientAddress, row.NodeID, row.LocalPort, row.NewOpens(), row.OpenAtStart))
 		top = append(top, append(cells, textfmt.Printable(cmp.Or(row.Principal, "unidentified"))))
 	}
-	source.Note(fmt.Sprintf("saved %s in %s; those with the most opens:", textfmt.Plural(len(r.Rows), "row"), o.output))
-	if _ = textfmt.PrintTable(env.Stderr, top, 4); r.Gap != nil { // the terminal may have hung up
+	source.Note(fmt.Sprintf("saved %s in %s; those with the most new opens:", textfmt.Plural(len(r.Rows), "row"), o.output))
+	if _ = textfmt.PrintTable(env.Stderr, top, 5); r.Gap != nil { // the terminal may have hung up
 		return cli.Failed(errors.New("the recording is saved, but incomplete"))
 	}
 	return nil
