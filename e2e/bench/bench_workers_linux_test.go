@@ -140,6 +140,27 @@ func TestABenchRefusesLoadFlagsThatItCannotHonour(t *testing.T) {
 	}
 }
 
+//nolint:paralleltest // a benchmark's verdict depends on the free CPU time
+func TestProducersInATemporaryLabNeedNoTopicName(t *testing.T) {
+	harness.NeedRoot(t)
+	for _, target := range []string{"brokerlab", "kafka"} {
+		t.Run(target, func(t *testing.T) {
+			if target == "kafka" {
+				kit.Long(t, "starts Apache Kafka")
+				harness.NeedKafka(t, "4.4.0")
+				harness.HoldJVMSlot(t)
+			}
+			out := harness.MustRun(t, "", harness.BinaryPath(t), "bench", "connections", "--target", target, "--max", "5",
+				"--behaviour", "produce", "--settle", "0", "--timeout", "30s", "--format", "json")
+			var r harness.WorkerRun
+			harness.Must(t, json.Unmarshal([]byte(out), &r))
+			if r.Verdict.Kind != "max" || r.Steps[0].Requests.Responses < 5 || r.Steps[0].Requests.Errors > 0 {
+				t.Errorf("the run = %+v, want a record of each client without an error", r)
+			}
+		})
+	}
+}
+
 func TestABenchWaitsForItsWorkersAndUsesMoreThanTwelve(t *testing.T) {
 	t.Parallel()
 	const workers = 14

@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -12,6 +13,9 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
+
+// defaultRecordsTopic is the topic of producers in a temporary lab, unless --records-topic names one.
+const defaultRecordsTopic = "bench"
 
 // behaviourFlags say what the clients of fleet run and bench connections do with their connections.
 type behaviourFlags struct {
@@ -30,13 +34,19 @@ func (o *behaviourFlags) addFlags(c *cobra.Command, choices string) {
 
 func (o *behaviourFlags) active() bool { return o.behaviour != string(fleet.Idle) }
 
-// checkBehaviour refuses what the benchmark would refuse or ignore, before a broker is started.
+// checkBehaviour refuses what the benchmark would refuse or ignore, before a broker is started. It also gives the
+// producers of a temporary lab their default topic.
 func (o *benchOptions) checkBehaviour() error {
 	if !o.active() && (o.changed("every") || o.changed("records-topic")) {
 		return cli.Usage("--every and --records-topic need --behaviour metadata or produce")
 	}
 	if o.active() && !o.measuring() {
 		return cli.Usage("--behaviour needs a target: it does not change a saved run")
+	}
+	// A broker that is already running gets no default, because the topic could be an application's.
+	startsBroker := len(o.targets) > 0
+	if startsBroker && fleet.Behaviour(o.behaviour) == fleet.Produce {
+		o.records = cmp.Or(o.records, defaultRecordsTopic)
 	}
 	if err := o.clientBehaviour().Validate(); err != nil {
 		return cli.Usage(err.Error())
