@@ -91,6 +91,7 @@ func TestTheRootHelpExamplesWorkAndTheSudoUserOwnsTheirFiles(t *testing.T) {
 	}
 	const sudo = `
 		chown 1234 .
+		brokerlab lab init --example acls
 		brokerlab() {
 			[ "$1" = lab ] || set -- "$@" --report "out/$1/"
 			SUDO_UID=1234 SUDO_GID=1234 command brokerlab "$@"

@@ -13,7 +13,7 @@ func New(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "bench",
 		Short:   "Benchmark a Kafka broker",
-		Example: `  brokerlab bench connections --bootstrap-server localhost:9092 --max 1000`,
+		Example: `  brokerlab bench connections --target brokerlab --set max.connections=500 --timeout 3s`,
 		Args:    cobra.NoArgs,
 	}
 	c.AddCommand(newBenchConnections(env))

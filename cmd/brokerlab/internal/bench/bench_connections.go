@@ -56,7 +56,8 @@ TLS and the first response, and CPU time and memory per connection. End with a v
 Choose one target:
 
 - --bootstrap-server: any Kafka brokers. Connections go to these addresses in turn, not to other brokers of the cluster.
---command-config sets TLS and SASL. --pid names the broker's process, for CPU time, memory and its limits. A target that is not on
+--command-config sets TLS and SASL. --pid names the broker's process, for CPU time, memory and its limits. Without it,
+nothing stops the run before the broker exits: see docs/safety.md. A target that is not on
 loopback needs --yes or a confirmation. A run that could make a broker disconnect its other clients needs --allow-eviction.
 - --lab: a broker of a running lab. --node may also name a load balancer (an exec node) that brokers advertise; memory, CPU
 time and limits are then those of the brokers behind it.
@@ -80,7 +81,8 @@ does not settle the cause, the verdict is "undetermined" and lists the candidate
 
 Clients are idle, apart from a request after half of connections.max.idle.ms. With --behaviour each sends a request every
 --every, as in "brokerlab fleet run". A step then lasts until every client has had a response. An error, a dropped connection
-or a request that times out ends the run and fails a gate. --target creates --records-topic; elsewhere it must exist.
+or a request that times out ends the run, and fails --assert and --baseline. A temporary lab creates
+--records-topic, and needs no name for it. On any other broker the topic must exist.
 
 --workers opens the connections from all "brokerlab fleet worker" processes that are waiting on a topic, an equal part each.
 The run starts when --min-workers have joined, or fails after --wait. A worker that is lost, overloaded or cannot reach the target becomes the verdict, and no check passes. See docs/scale.md.
@@ -88,33 +90,33 @@ The run starts when --min-workers have joined, or fails after --wait. A worker t
 --at-limit also measures how soon a waiting connection is admitted when a slot is freed, the request latency of connected
 clients meanwhile, and whether a creation rate follows Kafka's rule. See docs/benchmark-reference.md.
 
---compare shows saved runs side by side, with a ratio for each figure. --assert and --baseline make the command a gate for CI
+--compare shows saved runs side by side, with a ratio for each figure. --assert and --baseline add checks for CI,
 and write JUnit. They check each measured run or, without a target, each run of --compare. Metrics of --assert: connected,
 waiting, attempts, refused, dropped, failed, rate, limit (its value, its config name or none), broker.connections, broker.rss,
 kernel.overflows or overflows (the sum of all steps), and connect, handshake, admission and request with .p50, .p90, .p99 or .max.
 Every other figure of --tolerance, such as response.p99 or broker.cpu, stands for its highest step. bytes.idle and bytes.storm
-are lower bounds, except with --target brokerlab; for Java, assert bytes.heap with --gc. See docs/ci.md.
+are lower bounds, except with --target brokerlab; for Java, assert bytes.heap with --gc. docs/benchmark-reference.md has
+the rules.
 
 Permissions: none to connect, DESCRIBE_CONFIGS on the cluster to read the limits, DESCRIBE on the cluster to list connections.
 
 Exit status: 0 the run reached a verdict; 1 it could not start, lost a worker or was interrupted; 2 it needs --yes or --allow-eviction.
 With --assert or --baseline: 0 all checks
 passed; 1 a check failed; 2 none failed, but one was not measured or the benchmark did not complete.`,
-		Example: `  brokerlab bench connections --bootstrap-server localhost:9092 --max 1000
-  brokerlab bench connections --bootstrap-server localhost:9093 --command-config client.properties \
-      --pid $(pgrep -f server.properties) --steps 100,1000,5000 --report run.html --save run.json
-  brokerlab bench connections --bootstrap-server localhost:9093 --max 20000 --at-limit
-  sudo brokerlab bench connections --lab quickstart --listener SSL --max 2000
-  brokerlab bench connections --target brokerlab --target kafka --listener SSL --max 1000 \
-      --gc --report run.html
+		Example: `  # Start a broker in a temporary lab, and find its limit
+  brokerlab bench connections --target brokerlab --set max.connections=500 --timeout 3s
   brokerlab bench connections --target kafka --set max.connections=200 --at-limit
   brokerlab bench connections --properties server.properties --max 1000
-  brokerlab bench connections --bootstrap-server broker1:9092 --workers fleet@kafka:9092 \
-      --max 50000 --behaviour metadata --every 10s --yes
-  brokerlab bench connections --compare before.json --compare after.json
+  brokerlab bench connections --target brokerlab --target kafka --listener SSL --max 1000 \
+      --gc --report run.html
+  # Check the result, as in CI
   brokerlab bench connections --target brokerlab --listener SSL --max 1000 \
-      --assert 'connected=1000' --assert 'admission.p99<10s'
-  brokerlab bench connections --compare after.json --baseline before.json --tolerance 25%`,
+      --assert 'connected=1000' --assert 'admission.p99<10s' --save after.json
+  brokerlab bench connections --compare after.json --baseline before.json --tolerance 25%
+  # Load a test broker that is running; --pid stops the run before the broker would exit
+  sudo brokerlab bench connections --lab quickstart --listener SSL --max 2000
+  brokerlab bench connections --bootstrap-server localhost:9093 --command-config client.properties \
+      --pid $(pgrep -f server.properties) --steps 100,1000,5000`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runBenchConnections(c.Context(), env, &o) },
 	}
@@ -126,6 +128,7 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 	o.behaviourFlags.addFlags(c, "idle, metadata or produce")
 	f := c.Flags()
 	f.Lookup("listener").Usage = "`name` of the listener to connect to (default: the first; in --properties, the first for clients)"
+	f.Lookup("records-topic").Usage += " (default for producers in a temporary lab: " + defaultRecordsTopic + ")"
 	f.IntSliceVar(&o.steps, "steps", nil, "connection `counts` to measure at, such as 100,1000,5000")
 	f.IntVar(&o.maxConnections, "max", 0, "`connections` at the last step (10000 unless --steps are given)")
 	f.Float64Var(&o.rate, "rate", 0, "connections to start per second; 0: as fast as possible")

@@ -22,6 +22,16 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
 
+// fleetExample starts the broker that it loads, because fleet run cannot guard one. Its port is an unusual one,
+// so that no real Kafka gets the load.
+const fleetExample = `  # Start a test broker and a worker, load the broker, and stop both
+  brokerlab broker --set listeners=PLAINTEXT://127.0.0.1:17392 & broker=$!
+  sleep 3
+  brokerlab fleet worker --bootstrap-server 127.0.0.1:17392 --topic fleet & worker=$!
+  brokerlab fleet run --bootstrap-server 127.0.0.1:17392 --topic fleet \
+      --brokers 127.0.0.1:17392 --connections 500 --rate 500 --hold 2s
+  kill $worker $broker`
+
 // NewFleet returns the command brokerlab fleet.
 func NewFleet(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
@@ -33,9 +43,8 @@ topic in any Kafka cluster, and collects their results. See docs/scale.md.
 Protect the topic with ACLs: anyone who can write to it can make the workers connect anywhere, and anyone who can read it sees
 the clients' credentials. Workers and the coordinator need CREATE, DESCRIBE, READ and WRITE on the topics TOPIC and
 TOPIC-reports, and READ on the groups TOPIC-workers and TOPIC-coordinator. More than 12 workers also need ALTER on TOPIC.`,
-		Example: `  brokerlab fleet worker --bootstrap-server localhost:9092 --topic fleet
-  brokerlab fleet run --bootstrap-server localhost:9092 --topic fleet --brokers localhost:9092`,
-		Args: cobra.NoArgs,
+		Example: fleetExample,
+		Args:    cobra.NoArgs,
 	}
 	c.AddCommand(newFleetTopicWorker(env), newFleetRun(env))
 	return c

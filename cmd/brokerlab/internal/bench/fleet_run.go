@@ -59,14 +59,13 @@ Clients are divided evenly between the servers of --brokers. The coordinator res
 certificates once; workers connect to those addresses and accept only those certificates. It also reads their configs: a run
 that could make a broker disconnect its other clients needs --allow-eviction.
 
+Use test brokers: nothing stops the run before a broker runs out of file descriptors or memory. "brokerlab bench
+connections --workers" with --pid has that guard.
+
 Exit status: 0 every client connected and stayed connected; 1 some did not, or an assignment was lost; 2 the run could not
 start.`,
-		Example: `  brokerlab fleet run --bootstrap-server localhost:9092 --topic fleet --workers 3 \
-      --brokers localhost:9092 --connections 900 --hold 10s
-  brokerlab fleet run --bootstrap-server kafka:9092 --topic fleet --workers 4 \
-      --brokers broker1:9093,broker2:9093 --brokers-config client.properties \
-      --connections 40000 --rate 2000 --yes`,
-		Args: cobra.NoArgs,
+		Example: fleetExample,
+		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env))
 		},

@@ -80,11 +80,3 @@ func UnknownCommand(c *cobra.Command, args []string) error {
 	}
 	return errors.New(text)
 }
-
-// UsageTemplate returns cobra's usage template with two changes: flag descriptions are wrapped at 100 columns, and a
-// command that has subcommands gets no usage line for running it by itself.
-func UsageTemplate(c *cobra.Command) string {
-	t := strings.Replace(c.UsageTemplate(), "{{if .Runnable}}", "{{if and .Runnable (not .HasAvailableSubCommands)}}", 1)
-	t = strings.ReplaceAll(t, ".LocalFlags.FlagUsages", ".LocalFlags.FlagUsagesWrapped 100")
-	return strings.ReplaceAll(t, ".InheritedFlags.FlagUsages", ".InheritedFlags.FlagUsagesWrapped 100")
-}

@@ -47,19 +47,19 @@ func writeCommandHelp(w io.Writer, c *cobra.Command) error {
 		return nil
 	}
 	c.InitDefaultHelpFlag()
-	description := c.Long
-	if description == "" {
-		description = c.Short
+	summary, details := splitDescription(c)
+	fmt.Fprintf(w, "\n## %s\n\n%s\n", c.CommandPath(), summary)
+	if c.Example != "" {
+		fmt.Fprintf(w, "\nExamples:\n\n```\n%s\n```\n", strings.Trim(c.Example, "\n"))
 	}
-	fmt.Fprintf(w, "\n## %s\n\n%s\n", c.CommandPath(), strings.TrimSpace(description))
+	if details != "" {
+		fmt.Fprintf(w, "\n%s\n", details)
+	}
 	if c.Runnable() && !c.HasSubCommands() {
 		fmt.Fprintf(w, "\n```\n%s\n```\n", c.UseLine())
 	}
-	if c.Example != "" {
-		fmt.Fprintf(w, "\nExample:\n\n```\n%s\n```\n", strings.Trim(c.Example, "\n"))
-	}
-	if flags := c.NonInheritedFlags().FlagUsagesWrapped(100); flags != "" {
-		fmt.Fprintf(w, "\n```\n%s\n```\n", strings.TrimRight(flags, "\n"))
+	for _, list := range flagLists(c) {
+		fmt.Fprintf(w, "\n%s:\n\n```\n%s\n```\n", list.title, strings.TrimRight(list.text, "\n"))
 	}
 	for _, sub := range c.Commands() {
 		if err := writeCommandHelp(w, sub); err != nil {

@@ -77,12 +77,12 @@ func newRoot(env cli.Env, name string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "brokerlab",
 		Short: "Test and inspect Kafka connections, connection limits and ACLs",
-		Long: `Test and inspect Kafka connections, connection limits and ACLs.
+		Long: `Test what Kafka's configs, connection limits and ACLs do to clients, before you change a real cluster.
+brokerlab has three jobs: run scenarios and suites, benchmark connection limits, and reproduce an ACL setup.
 
-brokerlab builds network labs on one Linux machine, runs its own broker or Apache Kafka in them, and connects thousands of
-clients. It checks what a broker reports against the kernel's own counts. It has three jobs: run suites and scenarios, benchmark
-connection limits, and reproduce an ACL setup. Add --target kafka to do them with Apache Kafka. The jobs also run without
-sudo, in a user namespace, but the kernel's counts are then lower bounds.
+brokerlab builds network labs on one Linux machine, runs its own broker or Apache Kafka in them, and connects
+thousands of clients. It checks what a broker reports against the kernel's own counts. Add --target kafka to do a job
+with Apache Kafka. The jobs also run without sudo, in a user namespace, but the kernel's counts are then lower bounds.
 
 Its own broker implements KIP-1329 (connection listing), KIP-1276 (CIDR ACLs), KIP-1015 (max.ssl.connections) and KIP-1324
 (config push). The manual is the directory docs, which a package installs in /usr/share/doc/brokerlab.
@@ -111,7 +111,7 @@ func groupCommands(root *cobra.Command) {
 		{"Inspect and change a running cluster", "clients", "configs", "connections", "ui"},
 		{"Build labs and run brokers", "broker", "doctor", "kafka", "lab"},
 	} {
-		root.AddGroup(&cobra.Group{ID: group[0], Title: group[0] + ":"})
+		root.AddGroup(&cobra.Group{ID: group[0], Title: group[0]})
 		for _, c := range root.Commands() {
 			if slices.Contains(group[1:], c.Name()) {
 				c.GroupID = group[0]
@@ -126,7 +126,7 @@ func finish(c *cobra.Command, env cli.Env) *cobra.Command {
 	c.SetIn(env.Stdin)
 	c.SetOut(env.Stdout)
 	c.SetErr(env.Stderr)
-	c.SetUsageTemplate(cli.UsageTemplate(c))
+	c.SetHelpFunc(printHelp)
 	return c
 }
 

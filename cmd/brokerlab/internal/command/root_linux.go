@@ -11,14 +11,17 @@ import (
 )
 
 // rootExample shows each of the three jobs.
-const rootExample = `  # Run the specs that prove a KIP; run --list shows all specs
-  brokerlab run kip-1276
+const rootExample = `  # Write a gate, a scenario for your broker's config, and run it after each change
+  brokerlab lab init --properties server.properties -o gate.yaml
+  brokerlab run gate.yaml --strict
   # Open connections until a limit stops them
   brokerlab bench connections --target brokerlab --set max.connections=500 --timeout 3s
-  # Build a lab from a cluster's ACLs, and test them over real connections
-  brokerlab lab init --example acls
-  brokerlab lab init --acls acls.txt --properties server.properties --output lab.yaml
-  brokerlab check lab.yaml`
+  # Test a cluster's ACLs, as kafka-acls.sh --list prints them, over real connections
+  brokerlab lab init --acls acls.txt --properties server.properties -o lab.yaml
+  brokerlab check lab.yaml
+  # Run the specs that prove a KIP; run --list shows all specs
+  brokerlab run kip-1276
+  # For a sample server.properties and acls.txt, first run: brokerlab lab init --example acls`
 
 // systemCommands returns the constructors of the subcommands that need Linux.
 func systemCommands() []func(cli.Env) *cobra.Command {

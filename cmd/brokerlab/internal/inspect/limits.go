@@ -41,7 +41,7 @@ func newLimitsShow(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "show (--bootstrap-server host:port | --lab LAB)",
 		Short: "Show each limit with its usage, its source and the waiting connections",
-		Long: `Show the connection limits of every broker, in these tables:
+		Long: `Show the connection limits of every broker, with their usage. The output has these tables:
 
 - Limits: the value, the usage, what is left, and the source: dynamic broker, dynamic default, static, default or
   client quota. "(broker's)" marks a listener without a limit of its own, which inherits the broker's value. The

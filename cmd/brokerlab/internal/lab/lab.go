@@ -17,7 +17,8 @@ func New(env cli.Env) *cobra.Command {
 		Use:   "lab",
 		Short: "Build and operate network labs with brokers and client subnets",
 		Long: `Build and operate network labs. A lab file describes brokers, each in its own network namespace, and IPv4 or IPv6
-subnets from whose addresses clients connect. A lab does not change the host's network, and runs until lab down. Labs need root.
+subnets from whose addresses clients connect. A lab does not change the host's network, and runs until lab down.
+init, validate and graph work on files and need no root. The other commands need it.
 
 lab init --example NAME writes a lab file to start from, and lab.schema.json, which describes every key. See also docs/labs.md.`,
 		Example: runningLab + "  sudo brokerlab lab exec one-broker office -- kcat -L -b broker1:9092\n  sudo brokerlab lab down one-broker",

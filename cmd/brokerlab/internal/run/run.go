@@ -64,12 +64,8 @@ func New(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "run [SUITE|KIP … | FILE|DIR …]",
 		Short: "Run built-in suites or scenario files against a broker in a lab",
-		Long: `Run the built-in suites. Each spec starts a broker in its own lab, connects clients from the lab's subnets, and compares
-what the clients, the broker and the kernel report. Without a SUITE, all suites run. Without root, labs are built in a user
-namespace, where the kernel's counts are lower bounds.
-
-A KIP is kip-1329 (connection listing), kip-1276 (CIDR ACLs), kip-1015 (TLS connection limit) or kip-1324 (config push).
-It selects the specs that show the statements of that proposal. docs/kips.md names the spec for each statement.
+		Long: `Run scenario files or the built-in suites. Each test, called a spec, starts a broker in its own lab, connects
+clients from the lab's subnets, and compares what the clients, the broker and the kernel report.
 
 A FILE is a scenario file: a lab file with the keys clients and steps (docs/scenarios.md). Each file runs as one spec, and
 --target replaces its brokers. --set gives them a config. If a key is repeated, the file runs once for each of its values, and a
@@ -79,6 +75,13 @@ repeated values in the same way.
 Use --strict if a scenario gates a change. Open connections can hide a harmful change, so a file can end before its clients
 have met it. The run then lists it as not checked and names the step to add, as it does for denied or failed records that no
 condition expects. With --strict it also exits 2. A pass covers only the time that the clients ran.
+
+Without an argument, all suites run. A KIP is kip-1329 (connection listing), kip-1276 (CIDR ACLs), kip-1015 (TLS
+connection limit) or kip-1324 (config push). It selects the specs that show the statements of that proposal.
+docs/kips.md names the spec for each statement.
+
+Without root, labs are built in a user namespace, where the kernel's counts are lower bounds. Add sudo for exact
+counts, and for --keep and --real.
 
 A DIR stands for the scenario files below it (*.yaml and *.yml). The run names the YAML files that it skips, such as lab files
 without steps. A suite's name wins over a directory: write ./acl for the directory. A directory wins over a KIP: write
@@ -109,16 +112,20 @@ Exit status for suites: 0 no spec failed and at least one passed; 1 a spec faile
 could not build a lab or was too small for a spec, or the run was interrupted; 3 specs passed and none failed, but some
 were skipped because a kernel feature is missing or needs root. For files: 0 all passed; 1 one
 failed; 2 one is invalid or inconclusive, as when --strict asks for the review of a changed value.`,
-		Example: `  sudo brokerlab run kip-1015
-  sudo brokerlab run --report report
-  sudo brokerlab run listing --scale 0.1
-  sudo brokerlab run --focus 'max.ssl.connections' --repeat 10 --keep
-  sudo brokerlab run --shard 1/4 --report report --pcap
-  sudo brokerlab run limits --target kafka --scale 0.5
+		Example: `  # Write a gate, a scenario for your broker's config, and run it after each change
+  brokerlab lab init --properties server.properties -o gate.yaml
+  brokerlab run gate.yaml --strict
+  # Before a deployment, run it on Apache Kafka, which applies all of its own validation
+  brokerlab kafka fetch 4.4
+  brokerlab run gate.yaml --strict --target kafka --report report
+  # Compare two values of a config in a known incident
   brokerlab lab init --example reconnect-storm
-  sudo brokerlab run reconnect-storm.yaml --ui
   sudo brokerlab run reconnect-storm.yaml --set num.network.threads=1 --set num.network.threads=4
-  brokerlab run --list`,
+  # Run built-in specs: those of a KIP, a suite with fewer clients, or a quarter of all
+  brokerlab run --list
+  sudo brokerlab run kip-1015
+  sudo brokerlab run listing --scale 0.1 --ui
+  sudo brokerlab run --shard 1/4 --report report --pcap`,
 		RunE: func(c *cobra.Command, suites []string) (err error) {
 			if o.ui.serve {
 				return o.ui.servePage(c.Context(), env)
