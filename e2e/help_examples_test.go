@@ -58,10 +58,10 @@ func TestTheHelpExamplesWork(t *testing.T) {
 		}
 		help := harness.MustRun(t, "", harness.BinaryPath(t), append(command[1:], "--help")...)
 		commands := harness.HelpSection(help, "Available Commands")
-		// The root command lists its subcommands in several groups, below its examples. A separate test runs the root
-		// command's examples.
+		// The root command lists its subcommands in several groups, below its usage line. A separate test runs the
+		// root command's examples.
 		if len(command) == 1 {
-			_, commands, _ = strings.Cut(help, harness.HelpSection(help, "Examples"))
+			_, commands, _ = strings.Cut(help, harness.HelpSection(help, "Usage"))
 		} else if examples := harness.HelpSection(help, "Examples"); examples != "" {
 			commandsWithExamples++
 			examples = needsLab.ReplaceAllString(examples, "")

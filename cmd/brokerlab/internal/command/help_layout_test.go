@@ -63,7 +63,7 @@ func TestExamplesFollowTheFirstParagraphOfEveryHelp(t *testing.T) {
 func TestHelpListsEachFlagOnceAndInShortLists(t *testing.T) {
 	t.Parallel()
 	const longestList = 15
-	list := regexp.MustCompile(`(?m)^(.*[Ff]lags):\n((?:  .*\n)+)`)
+	list := regexp.MustCompile(`(?m)^(.*[Ff]lags):\n((?: {2}.*\n)+)`)
 	flag := regexp.MustCompile(`(?m)^ {2}(?:-\w, | {4})--(\S+)`)
 	for _, c := range commandsWithHelp() {
 		var got, want []string
@@ -84,7 +84,8 @@ func TestHelpListsEachFlagOnceAndInShortLists(t *testing.T) {
 				want = append(want, f.Name)
 			}
 		})
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			t.Errorf("%s --help lists the flags %v, want %v", c.CommandPath(), got, want)
 		}
 	}

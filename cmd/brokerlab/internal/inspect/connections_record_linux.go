@@ -97,7 +97,8 @@ func (o *recordOptions) run(ctx context.Context, env cli.Env) error {
 		cells := strings.Fields(fmt.Sprint(row.ClientAddress, row.NodeID, row.LocalPort, row.NewOpens(), row.OpenAtStart))
 		top = append(top, append(cells, textfmt.Printable(cmp.Or(row.Principal, "unidentified"))))
 	}
-	source.Note(fmt.Sprintf("saved %s in %s; those with the most new opens:", textfmt.Plural(len(r.Rows), "row"), o.output))
+	rows := textfmt.Plural(len(r.Rows), "row")
+	source.Note(fmt.Sprintf("saved %s in %s; those with the most new opens:", rows, o.output))
 	if _ = textfmt.PrintTable(env.Stderr, top, 5); r.Gap != nil { // the terminal may have hung up
 		return cli.Failed(errors.New("the recording is saved, but incomplete"))
 	}
