@@ -28,11 +28,12 @@ users: {admin: {}, alice: {}}
 
 const hundredConnections = `for i in $(seq 100); do exec 3<>/dev/tcp/broker1/9092 || exit; exec 3>&-; done`
 
-func upRecordedLab(t *testing.T, kind string) (name string) {
+// upRecordedLab builds a lab with a node of this kind. Tests that run side by side each give their own prefix.
+func upRecordedLab(t *testing.T, prefix, kind string) (name string) {
 	t.Helper()
 	harness.NeedRoot(t)
 	harness.NeedKcat(t)
-	name = fmt.Sprintf("record%s%d", kind, os.Getpid())
+	name = fmt.Sprintf("%s%s%d", prefix, kind, os.Getpid())
 	t.Cleanup(func() { harness.Brokerlab(t, "lab", "down", name) })
 	harness.MustRun(t, "", harness.BinaryPath(t), "lab", "up", harness.WriteFile(t, t.TempDir(), "lab.yaml", fmt.Sprintf(recordedLab, name, kind)))
 	return name
@@ -115,7 +116,7 @@ func diffNarrowed(t *testing.T, recording string) harness.Result {
 
 func TestARecordingCountsShortAndLongLivedConnections(t *testing.T) {
 	t.Parallel()
-	lab := upRecordedLab(t, "broker")
+	lab := upRecordedLab(t, "record", "broker")
 	in := func(subnet, script string) {
 		harness.MustRun(t, "", harness.BinaryPath(t), "lab", "exec", lab, subnet, "--", "bash", "-c", script)
 	}
@@ -150,7 +151,7 @@ func TestARecordingCountsShortAndLongLivedConnections(t *testing.T) {
 
 func TestARecordingRanksAStormAboveALargerPoolFromBeforeItsStart(t *testing.T) {
 	t.Parallel()
-	lab := upRecordedLab(t, "broker")
+	lab := upRecordedLab(t, "pool", "broker")
 	// The connections to the SASL listener never log in, so only the kernel counts them.
 	const pool = `for i in $(seq 150); do exec {a}<>/dev/tcp/broker1/9092 {b}<>/dev/tcp/broker1/9094; done; exec sleep 600`
 	harness.Start(t, "lab", "exec", lab, "service", "--", "bash", "-c", pool)
@@ -182,7 +183,7 @@ func TestARecordingOfKafkaShowsAJobThatAnACLChangeLocksOut(t *testing.T) {
 	t.Parallel()
 	harness.NeedKafka(t, "4.4.0")
 	harness.HoldJVMSlot(t)
-	lab := upRecordedLab(t, "kafka")
+	lab := upRecordedLab(t, "record", "kafka")
 	kcat := kcatAsAlice(t, lab)
 	in := func(subnet, script string) {
 		harness.MustRun(t, "", harness.BinaryPath(t), "lab", "exec", lab, subnet, "--", "bash", "-c", script)
