@@ -48,12 +48,15 @@ func newLabInit(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "init (--example | --list | --properties | --acls | --from-connections)",
 		Short: "Write an example lab file, or one for a cluster's config, ACLs or clients",
-		Long: fmt.Sprintf(`With --example, write an example into the current directory, with the files that it needs and the JSON
+		Long: fmt.Sprintf(`Write a first file for brokerlab run or brokerlab check: a gate for your broker's configuration, a lab
+for a cluster's ACLs, a scenario with a cluster's clients, or an example. Root is not needed.
+
+With --example, write an example into the current directory, with the files that it needs and the JSON
 schema of lab files. --list shows the examples. A file that exists with other content is replaced only with --force.
 
 With --properties alone, write a scenario for brokerlab run that refers to your broker's configuration. It has made-up
 producers and consumers on each client listener, with the users and ACLs that they need. They connect, the broker restarts, and
-they must work again. The node's key accepted records the values that a lab cannot test, so that run --strict stops a change of
+they must work again. The node's key accepted lists the values that a lab cannot test, so that run --strict stops a change of
 them. Edit the counts, and run it whenever the configuration changes. See docs/own-config.md.
 
 With --acls, write a lab file from a cluster's ACLs and the settings of one of its brokers. The ACLs come from files or
