@@ -33,8 +33,9 @@ func (l *Login) String() string {
 // super.users names. Mapping rules do not determine a subject, so its subject is an example.
 func (s Sides) Logins(progress func(done, of int)) ([]*Login, error) {
 	before, after := s.Policies()
-	was, is := byPrincipal(before), byPrincipal(after)
-	names := slices.AppendSeq(slices.Collect(maps.Keys(was)), maps.Keys(is))
+	aclsBefore := byPrincipal(before)
+	aclsAfter := byPrincipal(after)
+	names := slices.AppendSeq(slices.Collect(maps.Keys(aclsBefore)), maps.Keys(aclsAfter))
 	slices.Sort(names)
 	names = slices.Compact(names)
 	var all []*Login
@@ -43,7 +44,9 @@ func (s Sides) Logins(progress func(done, of int)) ([]*Login, error) {
 	}
 	for i, l := range all {
 		progress(i, len(all))
-		changes, err := audit.Diff(seenBy(l.Before, before, was), seenBy(l.After, after, is), nil)
+		oldPolicy := policyOfPrincipal(l.Before, before, aclsBefore)
+		newPolicy := policyOfPrincipal(l.After, after, aclsAfter)
+		changes, err := audit.Diff(oldPolicy, newPolicy, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -55,16 +58,19 @@ func (s Sides) Logins(progress func(done, of int)) ([]*Login, error) {
 }
 
 func (s Sides) loginsOn(name string, principals []string) (all []*Login) {
-	was, is := listenerOf(s.Before, name), listenerOf(s.After, name)
-	if describeListener(was) == describeListener(is) {
+	oldListener := listenerOf(s.Before, name)
+	newListener := listenerOf(s.After, name)
+	if describeListener(oldListener) == describeListener(newListener) {
 		return nil
 	}
 	clients := map[string]principal.Credential{"a client without credentials": {}}
-	addCredentials(clients, was, principals)
-	addCredentials(clients, is, principals)
+	addCredentials(clients, oldListener, principals)
+	addCredentials(clients, newListener, principals)
 	for _, client := range slices.Sorted(maps.Keys(clients)) {
 		c := clients[client]
-		l := &Login{Listener: name, Client: client, Before: principalOn(was, c), After: principalOn(is, c)}
+		l := &Login{Listener: name, Client: client}
+		l.Before = principalOn(oldListener, c)
+		l.After = principalOn(newListener, c)
 		elsewhere := func(other serverconfig.Listener) bool { return principalOn(&other, c) == l.After }
 		if l.Before != l.After && (l.Before != "" || !slices.ContainsFunc(s.Before.Config.Listeners, elsewhere)) {
 			all = append(all, l)
@@ -75,10 +81,11 @@ func (s Sides) loginsOn(name string, principals []string) (all []*Login) {
 
 // addCredentials adds a credential for each principal that a client of the listener can have.
 func addCredentials(clients map[string]principal.Credential, l *serverconfig.Listener, principals []string) {
-	for _, who := range principals {
-		name, isUser := strings.CutPrefix(who, "User:")
+	for _, principalName := range principals {
+		name, isUser := strings.CutPrefix(principalName, "User:")
+		hasNoCredential := principalName == acl.Everybody || principalName == principal.Anonymous
 		switch {
-		case l == nil || !isUser || who == acl.Everybody || who == principal.Anonymous:
+		case l == nil, !isUser, hasNoCredential:
 		case l.SASL() && !strings.Contains(name, "="):
 			clients["the SASL user "+name] = principal.Credential{User: name, Subject: "CN=any"}
 		case l.UsesCertificate():
@@ -97,15 +104,15 @@ func principalOn(l *serverconfig.Listener, c principal.Credential) string {
 	if c.User != "" && !l.SASL() {
 		c.Subject = "" // a SASL user has a certificate only to pass ssl.client.auth
 	}
-	who, _ := l.Principal(c) // the error only explains the refusal
-	return who
+	principalName, _ := l.Principal(c) // the error only explains the refusal
+	return principalName
 }
 
 // byPrincipal has the ACLs of each principal, and an entry for each super user.
 func byPrincipal(p *audit.Policy) map[string][]acl.Binding {
 	all := map[string][]acl.Binding{}
-	for who := range p.SuperUsers {
-		all[who] = nil
+	for principalName := range p.SuperUsers {
+		all[principalName] = nil
 	}
 	for _, b := range p.Rules {
 		all[b.Principal] = append(all[b.Principal], b)
@@ -113,23 +120,24 @@ func byPrincipal(p *audit.Policy) map[string][]acl.Binding {
 	return all
 }
 
-// seenBy returns a policy under which [audit.SomebodyElse] has the permissions of who, or none if who is "".
-func seenBy(who string, p *audit.Policy, rules map[string][]acl.Binding) *audit.Policy {
-	if who == "" {
+// policyOfPrincipal returns a policy under which [audit.SomebodyElse] has the permissions of a principal, or none if
+// the principal is "".
+func policyOfPrincipal(principalName string, p *audit.Policy, rules map[string][]acl.Binding) *audit.Policy {
+	if principalName == "" {
 		return &audit.Policy{}
 	}
-	if _, super := p.SuperUsers[who]; super {
+	if _, super := p.SuperUsers[principalName]; super {
 		return &audit.Policy{SuperUsers: map[string]struct{}{audit.SomebodyElse: {}}}
 	}
-	seen := &audit.Policy{Rules: slices.Clone(rules[acl.Everybody]), AllowEveryone: p.AllowEveryone}
+	policy := &audit.Policy{Rules: slices.Clone(rules[acl.Everybody]), AllowEveryone: p.AllowEveryone}
 	if p.AllowEveryone { // any ACL closes its resource
-		seen.Rules = slices.Clone(p.Rules)
+		policy.Rules = slices.Clone(p.Rules)
 	}
-	for _, b := range rules[who] {
+	for _, b := range rules[principalName] {
 		b.Principal = acl.Everybody
-		seen.Rules = append(seen.Rules, b)
+		policy.Rules = append(policy.Rules, b)
 	}
-	return seen
+	return policy
 }
 
 func (s Sides) listenerNames() []string {
