@@ -28,7 +28,7 @@ const (
 	Duplicate      Code = "duplicate"       // the same as an earlier ACL, except perhaps for the host's spelling
 	Hidden         Code = "hidden"          // an ALLOW that DENY ACLs override completely
 	NoEffect       Code = "no-effect"       // an ACL that is redundant because another ACL covers it
-	Foldable       Code = "foldable"        // exact hosts that fewer CIDR ranges could replace
+	Foldable       Code = "foldable"        // a remark: exact hosts that fewer CIDR ranges could replace
 	OneFamily      Code = "one-family"      // ACLs that have only IPv4 hosts, although clients may connect over IPv6
 	OtherOperation Code = "operation"       // an operation that the resource type does not have
 	NamePattern    Code = "name-pattern"    // a name with an asterisk that is not a wildcard
@@ -47,7 +47,7 @@ const (
 )
 
 // IsRemark reports whether findings of this kind are information only and need no change.
-func (c Code) IsRemark() bool { return c == Implied || c == WildcardSubject }
+func (c Code) IsRemark() bool { return slices.Contains([]Code{Implied, WildcardSubject, Foldable}, c) }
 
 // Finding is a problem with an ACL, or a remark on it.
 type Finding struct {
@@ -292,7 +292,7 @@ func (l *linter) checkValidCIDR(i int, p netip.Prefix) {
 		}
 		suggestion := ""
 		if bits >= 0 {
-			suggestion = netip.PrefixFrom(v4, bits).Masked().String()
+			suggestion = fmt.Sprintf("%s, and %s to keep its IPv6 clients", netip.PrefixFrom(v4, bits).Masked(), p)
 		}
 		l.report(RangeV4Compat, i, "is an IPv6 range ("+p.String()+") and matches no IPv4 client",
 			l.cidrAdvice(suggestion))
@@ -401,16 +401,11 @@ func (l *linter) suggestSpelling(p netip.Prefix) string {
 	return p.String() + " or " + acl.HostText(p.Addr())
 }
 
-// formatPrefixes joins up to eight CIDR ranges with commas, and adds the number of any further ranges.
+// formatPrefixes joins CIDR ranges with commas. It lists them all, because they are a replacement.
 func formatPrefixes(prefixes []netip.Prefix) string {
-	const maxShown = 8
-	var texts []string
+	texts := make([]string, len(prefixes))
 	for i, p := range prefixes {
-		if i == maxShown {
-			texts = append(texts, fmt.Sprintf("and %d more", len(prefixes)-maxShown))
-			break
-		}
-		texts = append(texts, p.String())
+		texts[i] = p.String()
 	}
 	return strings.Join(texts, ", ")
 }
@@ -573,11 +568,7 @@ func (l *linter) checkHostGroups() {
 		firstIndex := firstIndexByGroup[g.Binding]
 		counts := countHosts(g.hosts)
 		if counts.exact > 1 && counts.wildcard == 0 && !l.NoCIDRAdvice {
-			if folded := foldHosts(g.hosts); len(folded) < len(g.hosts) {
-				ranges := slices.DeleteFunc(slices.Clone(folded), func(h string) bool { return !acl.IsCIDR(h) })
-				l.report(Foldable, firstIndex, fmt.Sprintf("the %d hosts of this ACL can be folded into %d",
-					len(g.hosts), len(folded)), formatList(ranges))
-			}
+			l.checkFoldable(firstIndex, g.hosts)
 		}
 		if l.DualStack && counts.v4 > 0 && counts.v6 == 0 && counts.wildcard == 0 {
 			l.report(
@@ -587,6 +578,25 @@ func (l *linter) checkHostGroups() {
 			)
 		}
 	}
+}
+
+// checkFoldable remarks on the hosts of a group of ACLs if fewer hosts match the same clients. The suggestion replaces
+// all of them, so it is never a part of the list.
+func (l *linter) checkFoldable(firstIndex int, hosts []string) {
+	const maxListed = 8
+	matchesNobody := func(host string) bool { return parseHost(host).kind == unmatchableHost }
+	hosts = slices.DeleteFunc(slices.Clone(hosts), matchesNobody) // those have findings of their own
+	folded := foldHosts(hosts)
+	if len(folded) == len(hosts) {
+		return
+	}
+	suggestion := strings.Join(folded, ", ")
+	if len(folded) > maxListed {
+		suggestion = `the ACLs that "brokerlab acls fold" writes`
+	}
+	text := fmt.Sprintf(`%d ACLs differ only in their host, and "brokerlab acls fold" replaces them with %d`,
+		len(hosts), len(folded))
+	l.report(Foldable, firstIndex, text, suggestion)
 }
 
 // hostCounts counts the hosts of a group of ACLs. The v4 and v6 fields count both CIDR ranges and exact hosts, so an
@@ -611,13 +621,4 @@ func countHosts(hosts []string) (counts hostCounts) {
 		}
 	}
 	return counts
-}
-
-// formatList joins up to eight texts with commas, and adds the number of any further texts.
-func formatList(texts []string) string {
-	const maxShown = 8
-	if len(texts) > maxShown {
-		return strings.Join(texts[:maxShown], ", ") + fmt.Sprintf(" and %d more", len(texts)-maxShown)
-	}
-	return strings.Join(texts, ", ")
 }
