@@ -273,3 +273,24 @@ func FuzzAnyTextIsReadOrRefusedWithAReason(f *testing.F) {
 		}
 	})
 }
+
+func TestOptionalCredentialsChangeNoACL(t *testing.T) {
+	const credentials = `${C:+--command-config="$C"}`
+	for _, text := range []string{
+		"GRANT t " + credentials,
+		"set -u; GRANT t " + credentials,
+		"C=admin.properties; GRANT t " + credentials,
+		`GRANT t ${C:+--command-config "$C"}`,
+	} {
+		wantTopics(t, text, aclscript.Options{}, "t")
+	}
+	for _, text := range []string{
+		"GRANT " + credentials + " t",
+		"GRANT t " + credentials + "$MORE",
+		"IFS=-; GRANT t " + credentials,
+		`GRANT t ${C:+--command-config="$C" --topic u}`,
+		`GRANT t ${C:+--topic="$C"}`,
+	} {
+		wantRefusal(t, text, aclscript.Options{}, "is not known")
+	}
+}

@@ -1,6 +1,7 @@
 package aclscript
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -45,7 +46,11 @@ func (s *shell) conditionalParameter(p *syntax.ParamExp, value word, hasValue tr
 	splitsOddly := hasList && ifs != defaultIFS
 	if usesOperand == maybe || splitsOddly || !isPlainOperand(p.Exp.Word, q) {
 		s.skipExpression(p)
-		return expanded(q, word{text: Unknown(describe(p)), spreads: hasList})
+		shown := describe(p)
+		if q == unquoted && ifs == defaultIFS {
+			shown = cmp.Or(describeOptionalCredentials(p), shown)
+		}
+		return expanded(q, word{text: Unknown(shown), spreads: hasList})
 	}
 	pieces := s.operandPieces(p.Exp.Word, q, value.assumed)
 	if operator == "=" {

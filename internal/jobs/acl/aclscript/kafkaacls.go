@@ -45,6 +45,7 @@ func parseOptions(words []string) (args aclcommand.Args, ignored []string, err e
 		switch {
 		case words[i] == "--":
 			return args, append(ignored, words[i+1:]...), err
+		case takeOptionalCredentials(args, words[i]):
 		case !strings.HasPrefix(words[i], "-") || isUnknown(name):
 			ignored = append(ignored, words[i])
 		case isOneOf(name, switches):
