@@ -176,7 +176,7 @@ type columnReader struct {
 func (r *columnReader) readLayout(line int, names []string) *columnLayout {
 	layout, err := findColumns(names)
 	if err != nil {
-		r.rejectWithAdvice(line, "%v, or %s", err, adviceSaveListing)
+		r.rejectWithAdvice(line, "%v, or %s", err, adviceSaveListing())
 		return nil
 	}
 	if len(layout.unknown) > 0 && r.firstTime("unknown "+layout.unknownNames()) {
@@ -218,7 +218,7 @@ func (r *columnReader) addRecord(line int, layout *columnLayout, cells []string)
 	if state := trimmedCell(stateColumn, ""); !slices.Contains(activeStates, strings.ToLower(state)) {
 		r.rejectWithAdvice(
 			line, "the ACL has the state %q and may not be in effect: remove the ACL or its state, or %s",
-			shorten(state), adviceSaveListing,
+			shorten(state), adviceSaveListing(),
 		)
 		return
 	}

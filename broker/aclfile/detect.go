@@ -48,7 +48,7 @@ func Detect(name string, head []byte) (Format, error) {
 		return KafkaACLs, nil
 	}
 	return "", fmt.Errorf("%s: cannot detect the format from the name and content (supported: %s). %s",
-		name, formatNames(InputFormats()), adviceDerivedACLs)
+		name, formatNames(InputFormats()), adviceDerivedACLs())
 }
 
 // detectFromContent returns the format that text appears to have, or "" if it recognizes none.

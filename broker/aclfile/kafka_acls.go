@@ -75,11 +75,11 @@ func (l *listingReader) readLine(lineNumber int, line string) {
 	case line == "":
 	case len(line) > maxListingLineBytes:
 		l.fatal = errors.New(l.formatAtLine(lineNumber, "the line is longer than the limit of %d KiB: %s",
-			maxListingLineBytes>>10, adviceSaveListing))
+			maxListingLineBytes>>10, adviceSaveListing()))
 	case strings.HasPrefix(line, "Are you sure you want to"):
 		l.rejectWithAdvice(
 			lineNumber, "this is output of kafka-acls.sh --remove, which also lists the ACLs that it deletes: %s",
-			adviceSaveListing,
+			adviceSaveListing(),
 		)
 	case strings.HasPrefix(line, "(principal="), strings.Contains(line, " permission for operations: "):
 		entry, ok := parseEntry(line)

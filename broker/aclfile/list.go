@@ -178,7 +178,8 @@ func (l *listReader) addField(object *listObject, name string, value *yaml.Node)
 		}
 	case len(value.Content) > 0:
 		l.rejectWithAdvice(value.Line,
-			"the field %q is not part of a flat list of ACLs: if it grants no access, delete it in a copy of the file. %s", shorten(name), adviceDerivedACLs)
+			"the field %q is not part of a flat list of ACLs: if it grants no access, delete it in a copy of the file. %s",
+			shorten(name), adviceDerivedACLs())
 	}
 	object.names = append(object.names, name)
 	object.values = append(object.values, strings.Join(texts, ","))
@@ -212,6 +213,6 @@ func (l *listReader) checkPagingField(object *listObject, key string, value *yam
 func (l *listReader) rejectPage(line int, evidence string) {
 	l.rejectWithAdvice(
 		line, "this is one page of a longer response (%s): join the items of all pages into one list, or %s", evidence,
-		adviceSaveListing,
+		adviceSaveListing(),
 	)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/kafka/toolcommand"
 )
 
 // The limits for one file: the number of ACLs, the size in bytes, and the size in bytes if the file is YAML.
@@ -27,12 +28,19 @@ const (
 	maxWarnings             = 10
 )
 
-// Advice that several messages end with.
-const (
-	adviceSaveListing = "save the cluster's ACLs with `kafka-acls.sh --bootstrap-server HOST:PORT --list > acls.txt` and use that file"
-	adviceDerivedACLs = "Tools that derive ACLs from roles or code (JulieOps, kafka-gitops, Jikkou, topicctl, Ansible, scripts) are not supported: " + adviceSaveListing
-	adviceSplitFile   = "split it into several files"
-)
+const adviceSplitFile = "split it into several files"
+
+// adviceSaveListing ends the messages about input that cannot be read.
+func adviceSaveListing() string {
+	list := toolcommand.Command{Tool: toolcommand.ACLs, Arguments: []string{"--list > acls.txt"}}
+	return "save the cluster's ACLs with `" + list.Line() + "` and use that file. " +
+		strings.TrimSuffix(toolcommand.Variables, ".")
+}
+
+func adviceDerivedACLs() string {
+	return "Tools that derive ACLs from roles or code (JulieOps, kafka-gitops, Jikkou, topicctl, Ansible, scripts) " +
+		"are not supported: " + adviceSaveListing()
+}
 
 // bom is the byte order mark that some editors put at the start of a file.
 const bom = "\ufeff"
@@ -139,7 +147,7 @@ func (l *loader) load(r io.Reader, format Format) error {
 	text = l.trimNoise(text)
 	empty := len(bytes.TrimSpace(text)) == 0
 	if empty && l.skipped > 0 {
-		return fmt.Errorf("%s: the file has only commands and log messages, and no ACLs: %s", name, adviceSaveListing)
+		return fmt.Errorf("%s: the file has only commands and log messages, and no ACLs: %s", name, adviceSaveListing())
 	}
 	if format == "" {
 		if empty {
@@ -231,7 +239,7 @@ func (l *loader) err(f Format) error {
 	if len(l.entries) == 0 && !l.hasAdvice {
 		problems = append(problems,
 			fmt.Errorf("%s was read as format %s. If it is in none of the supported formats (%s), %s",
-				l.name, f, formatNames(InputFormats()), adviceSaveListing))
+				l.name, f, formatNames(InputFormats()), adviceSaveListing()))
 	}
 	return errors.Join(problems...)
 }

@@ -110,7 +110,7 @@ func TestProduceAlsoAllowsCreateOnTheCluster(t *testing.T) {
 
 func TestAFileThatWouldBeReadInPartIsRefused(t *testing.T) {
 	t.Parallel()
-	const list = "kafka-acls.sh --bootstrap-server HOST:PORT --list"
+	const list = "--list > acls.txt"
 	ann := kafkaUserYAML("ann", "prod")
 	changed := func(old, replacement string) string {
 		return ann + strings.Replace(kafkaUserYAML("ben", "prod"), old, replacement, 1)

@@ -68,9 +68,9 @@ func (l *loader) skipNoise(lineNumber int, text string) bool {
 	case removeCommand.MatchString(text):
 		l.rejectWithAdvice(lineNumber,
 			"this command deletes ACLs, so its output is not a list of the cluster's ACLs: %s",
-			adviceSaveListing)
+			adviceSaveListing())
 	case (addCommand.MatchString(text) || filterOption.MatchString(" "+text)) && l.firstTime("filtered"):
-		l.warnPartial(lineNumber, "this command may print only some ACLs: to read all, %s", adviceSaveListing)
+		l.warnPartial(lineNumber, "this command may print only some ACLs: to read all, %s", adviceSaveListing())
 	}
 	return true
 }

@@ -94,6 +94,7 @@ func (l *loader) checkAdditions(text []byte) {
 	}
 	if firstUnread > 0 {
 		l.rejectWithAdvice(firstUnread,
-			"this command adds ACLs, but has no output to read them from: paste its output below it, or %s", adviceSaveListing)
+			"this command adds ACLs, but has no output to read them from: paste its output below it, or %s",
+			adviceSaveListing())
 	}
 }

@@ -69,7 +69,7 @@ func (s *strimziReader) readResource(n *yaml.Node, depth int) {
 		}
 		return
 	case kind == "":
-		s.rejectWithAdvice(n.Line, "not a Strimzi KafkaUser: the document has no kind. %s", adviceDerivedACLs)
+		s.rejectWithAdvice(n.Line, "not a Strimzi KafkaUser: the document has no kind. %s", adviceDerivedACLs())
 	default:
 		s.checkOtherKind(n, kind, fields)
 	}
@@ -101,7 +101,7 @@ func (s *strimziReader) checkOtherKind(n *yaml.Node, kind string, fields mapping
 		if s.firstTime("kind " + kind) {
 			s.rejectWithAdvice(
 				n.Line, "the ACLs in resources of kind %q cannot be read (supported: Strimzi's KafkaUser): %s",
-				shorten(kind), adviceSaveListing,
+				shorten(kind), adviceSaveListing(),
 			)
 		}
 	case kind == "Kafka":

@@ -79,7 +79,7 @@ func (l *loader) readTerraform(text []byte) {
 	case len(l.problems) > 0:
 	case !s.isShowOutput && (version != "4" || !hasResources):
 		l.rejectWithAdvice(1, "not a Terraform state of version 4 with a list of resources (version is %q): %s, or %s",
-			shorten(version), advicePullState, adviceSaveListing)
+			shorten(version), advicePullState, adviceSaveListing())
 	case s.set.stateClusters.hasSeveral():
 		l.rejectWithAdvice(s.set.stateClusters.secondLine,
 			"the state has ACLs of several Kafka clusters: %s. Keep the resources of one cluster in a copy of the state", &s.set.stateClusters)
@@ -164,7 +164,7 @@ func (s *stateReader) checkOtherResource(line int, resourceType string, resource
 		if s.firstTime(resourceType) {
 			s.rejectWithAdvice(
 				line, "the ACLs in %q resources cannot be read (supported: kafka_acl, confluent_kafka_acl): %s",
-				shorten(resourceType), adviceSaveListing,
+				shorten(resourceType), adviceSaveListing(),
 			)
 		}
 	case isKafka && (typeContains("role_binding") || bytes.Contains(resource, []byte(`"permission`))):

@@ -1,6 +1,11 @@
 package kafkalog
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/toolcommand"
+)
 
 // CredentialsWarning belongs wherever a logger is advised. Kafka logs the body of AlterUserScramCredentials, from which a SCRAM
 // client derives its proof.
@@ -11,24 +16,31 @@ const CredentialsWarning = "The request log (" + RequestLogger + ") holds creden
 const enableHint = `To log at DEBUG, use these commands on each broker, and with --bootstrap-controller on each
 controller. Use a super user for controllers, because they also check CLUSTER_ACTION.
 The node then logs every request, which can fill its disk and slow it down.
+` + toolcommand.Variables + `
+Set NODE_ID to the node's ID.
 
   # Read the current level.
-  %[1]s --describe | grep -F %[2]s=
+  %s
   # Switch to DEBUG.
-  %[1]s --alter --add-config %[2]s=DEBUG
-  # Afterwards, restore the level that you read. Kafka ships with %[3]s.
-  %[1]s --alter --add-config %[2]s=%[3]s
+  %s
+  # Afterwards, restore the level that you read. Kafka ships with %s.
+  %s
 
 `
 
-// EnableHint says, in several lines, how to switch [AuthorizerLogger] or [RequestLogger] to DEBUG on a running node and back, and
-// what the risks are.
+// EnableHint says, in several lines, how to switch [AuthorizerLogger] or [RequestLogger] to DEBUG on a running node and
+// back, and what the risks are.
 func EnableHint(logger string) string {
-	const command = "kafka-configs.sh --bootstrap-server HOST:PORT --command-config FILE --entity-name NODE_ID \\\n" +
-		"    --entity-type broker-loggers"
+	command := func(action string) string {
+		const entity = `--entity-type broker-loggers --entity-name "$NODE_ID"`
+		c := toolcommand.Command{Tool: toolcommand.Configs, Arguments: []string{entity, action}}
+		return strings.ReplaceAll(c.Lines(), "\n", "\n  ")
+	}
 	shipped := "INFO"
 	if logger == RequestLogger {
 		shipped = "WARN"
 	}
-	return fmt.Sprintf(enableHint, command, logger, shipped) + CredentialsWarning
+	read := command("--describe | grep -F " + logger + "=")
+	set := "--alter --add-config " + logger + "="
+	return fmt.Sprintf(enableHint, read, command(set+Debug), shipped, command(set+shipped)) + CredentialsWarning
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclcommand"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclimpact"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/kafka/toolcommand"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
@@ -144,7 +145,7 @@ func (r *diffReport) removals() (note, commands string) {
 		return "", ""
 	}
 	listed, more := firstItems(r.kept, listedItems, r.all)
-	var lines []string
+	lines := []string{"# " + toolcommand.Variables + "\n"}
 	for _, b := range listed {
 		lines = append(lines, textfmt.ShownLines(aclcommand.Text("--remove --force", b))+"\n")
 	}

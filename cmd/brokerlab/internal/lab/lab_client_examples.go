@@ -11,6 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/kafka/toolcommand"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -83,11 +84,14 @@ func (e clientExample) commands() []string {
 	properties := e.files[0]
 	prefix := cli.Sudo() + e.prefix
 	kcat := prefix + "kcat -F " + strings.TrimSuffix(properties, ".properties") + ".kcat"
+	producer := toolcommand.Command{
+		Tool: toolcommand.ConsoleProducer, Servers: strings.Join(e.servers, ","), Config: properties,
+		Arguments: []string{"--topic " + exampleTopic},
+	}
 	return []string{
 		"echo hello | " + kcat + " -P -t " + exampleTopic,
 		kcat + " -C -t " + exampleTopic + " -o beginning -e",
-		"echo hello | " + prefix + "kafka-console-producer.sh --bootstrap-server " + strings.Join(e.servers, ",") +
-			" --producer.config " + properties + " --topic " + exampleTopic,
+		"echo hello | " + prefix + producer.Line(),
 	}
 }
 
