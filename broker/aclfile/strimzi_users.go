@@ -240,7 +240,7 @@ func (k *KafkaUsers) buildHeaders(
 		}
 	}
 	for _, principal := range k.principalsWithoutUser(acls) {
-		name := strings.TrimPrefix(strings.TrimPrefix(principal, "User:"), "CN=")
+		name := kafkaUserName(principal)
 		if u := userByName[name]; u != nil {
 			return nil, nil, fmt.Errorf(
 				"%s: the KafkaUser %q is %q by its authentication, so it cannot have the ACLs of %q", u.location,

@@ -108,10 +108,8 @@ func writeStrimzi(w io.Writer, acls []acl.Binding, o Options) error {
 			return entry{b.Pattern, b.Host, b.Permission}
 		})
 		for _, e := range entries {
-			kind := e.Type.String()
-			lowerCamelKind := strings.ToLower(kind[:1]) + camelCase(kind)[1:] // such as transactionalId
 			_, _ = fmt.Fprintf(out, "      - type: %s\n        host: %q\n        resource:\n          type: %s\n",
-				strings.ToLower(e.permission.String()), e.host, lowerCamelKind)
+				strings.ToLower(e.permission.String()), e.host, strimziResourceType(e.Type))
 			if e.Type != acl.Cluster {
 				pattern := "literal"
 				if e.Kind == acl.Prefixed {
@@ -126,4 +124,10 @@ func writeStrimzi(w io.Writer, acls []acl.Binding, o Options) error {
 		}
 	}
 	return out.Flush()
+}
+
+// strimziResourceType returns Strimzi's name of a resource type, such as transactionalId.
+func strimziResourceType(t acl.ResourceType) string {
+	name := camelCase(t.String())
+	return strings.ToLower(name[:1]) + name[1:]
 }

@@ -1,0 +1,86 @@
+package aclfile
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+)
+
+// KafkaUser says where the input defines a Strimzi user.
+type KafkaUser struct {
+	Name string `json:"name"`
+	File string `json:"file"`
+	Line int    `json:"line"`
+
+	HasAuthorization bool `json:"-"` // it has the field spec.authorization
+}
+
+// ByPrincipal returns the users that [Export] would write. Of several definitions, it returns the first.
+func (k *KafkaUsers) ByPrincipal() map[string]KafkaUser {
+	users := map[string]KafkaUser{}
+	written, _ := k.splitForeign()
+	for _, u := range slices.Backward(written) {
+		users[u.principal] = KafkaUser{u.name, u.location.file, u.location.line, u.hasAuthorization}
+	}
+	return users
+}
+
+// Gaining returns the users that gain one of the added ACLs, and all ACLs that they then have, as the input of
+// [Export]. An applied KafkaUser replaces the one with its name, so users and existing ACLs are selected by that name:
+// Export then refuses a name that belongs to another principal.
+//
+// It is an error if such a name is only that of users in other clusters or namespaces.
+func (k *KafkaUsers) Gaining(existing, added []acl.Binding) (KafkaUsers, []acl.Binding, error) {
+	gains := map[string]bool{}
+	for _, b := range added {
+		gains[kafkaUserName(b.Principal)] = true
+	}
+	var gaining KafkaUsers
+	isFound := map[string]bool{}
+	written, foreign := k.splitForeign()
+	for _, u := range written {
+		if gains[u.name] {
+			gaining.users = append(gaining.users, u)
+			isFound[u.name] = true
+		}
+	}
+	for _, u := range foreign {
+		if gains[u.name] && !isFound[u.name] {
+			return KafkaUsers{}, nil, fmt.Errorf("%s: the KafkaUser %q may belong to another Kafka cluster, "+
+				"because the input has several clusters or namespaces. %s",
+				u.location, shorten(u.name), adviceSelectCluster)
+		}
+	}
+	isOfOtherUser := func(b acl.Binding) bool { return !gains[kafkaUserName(b.Principal)] }
+	return gaining, slices.DeleteFunc(slices.Concat(existing, added), isOfOtherUser), nil
+}
+
+// kafkaUserName returns the name of the KafkaUser that can have a principal.
+func kafkaUserName(principal string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(principal, "User:"), "CN=")
+}
+
+// StrimziEntry returns an ACL as an item of a KafkaUser's spec.authorization.acls. The item is one line of YAML, so it
+// fits a list of any style and indentation. It is an error if a KafkaUser cannot have the ACL.
+func StrimziEntry(b acl.Binding) (string, error) {
+	if reason := formatLimitation(&loader{}, Strimzi, b); reason != "" {
+		return "", fmt.Errorf("no entry for Strimzi: %s", reason)
+	}
+	resource := "type: " + strimziResourceType(b.Type)
+	if b.Type != acl.Cluster {
+		resource += fmt.Sprintf(", name: %q", b.Name)
+	}
+	if b.Kind == acl.Prefixed {
+		resource += ", patternType: prefix"
+	}
+	entry := fmt.Sprintf("resource: {%s}, operations: [%s]", resource, camelCase(b.Operation.String()))
+	if b.Host != acl.AnyHost {
+		entry += fmt.Sprintf(", host: %q", b.Host)
+	}
+	if b.Permission == acl.Deny {
+		entry += ", type: deny"
+	}
+	return "{" + entry + "}", nil
+}
