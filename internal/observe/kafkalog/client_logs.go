@@ -11,9 +11,12 @@ const ClientLogAdvice = "is a client's log: give the broker's server.log for fai
 	authorizerFile + " for ACLs"
 
 var (
-	// clientLine matches the log contexts of the Java clients, and the lines of librdkafka.
+	// clientLine matches the log contexts of the Java clients, the lines of librdkafka, and the errors
+	// with which client libraries report a denial.
 	clientLine = regexp.MustCompile(`\[(?:Producer|Consumer|ShareConsumer|AdminClient|Worker) (?:clientId|instanceId)=` +
-		`|%\d\|\d+\.\d+\|[A-Z]+\|`)
+		`|%\d\|\d+\.\d+\|[A-Z]+\|` +
+		`|(?:Group|Topic|TransactionalId)Authorization(?:Exception|Failed)|Not authorized to access ` +
+		`|(?:GROUP|TOPIC|TRANSACTIONAL_ID)_AUTHORIZATION_FAILED|(?:Group|Topic|Cluster) authorization failed`)
 	// nodeLine matches the log contexts and classes of brokers and controllers.
 	nodeLine = regexp.MustCompile(`\[(?:\w+Server|Broker|Controller|Raft|Replica|GroupCoordinator)\w* ` +
 		`|kafka\.(?:server|log|cluster|coordinator|controller|network|raft|storage)[a-z.]*\.[A-Z]`)

@@ -29,7 +29,11 @@ var (
 )
 
 // Options are the optional arguments of [Read].
-type Options struct{ Progress func(text string) }
+type Options struct {
+	Progress func(text string)
+	// NeedsOnlyDenials leaves the advice to log at DEBUG out of [ErrNoEntry].
+	NeedsOnlyDenials bool
+}
 
 // reader is the state of one call of [Read].
 type reader struct {
@@ -101,9 +105,14 @@ func Read(ctx context.Context, args []string, stdin io.Reader, o Options) (*Log,
 	if name := clientLog(log.Files); name != "" && log.NotUnderstood == 0 {
 		return nil, errors.New(textfmt.Printable(name) + " " + ClientLogAdvice)
 	}
-	why := "it is empty or has only other messages. By default Kafka logs only denials.\n" + EnableHint(AuthorizerLogger)
-	if log.NotUnderstood > 0 {
+	why := "it is empty or has only other messages. "
+	switch {
+	case log.NotUnderstood > 0:
 		why = log.Examples[0]
+	case o.NeedsOnlyDenials:
+		why += "Give the " + authorizerFile + " of each broker and controller, where Kafka logs denials by default."
+	default:
+		why += "By default Kafka logs only denials.\n" + EnableHint(AuthorizerLogger)
 	}
 	return nil, fmt.Errorf("read log %s: %w: %s", textfmt.Printable(strings.Join(args, ", ")), ErrNoEntry, why)
 }

@@ -34,8 +34,18 @@ func (l Logs) RefuseAmong(args []string) error {
 
 // Read reads the logs with progress, and warns about lines that it did not understand. Its errors have [StatusNotRun].
 func (l Logs) Read(ctx context.Context, env Env) (*kafkalog.Log, error) {
+	return l.read(ctx, env, kafkalog.Options{})
+}
+
+// ReadDenials is [Logs.Read] for a command that needs no log at DEBUG.
+func (l Logs) ReadDenials(ctx context.Context, env Env) (*kafkalog.Log, error) {
+	return l.read(ctx, env, kafkalog.Options{NeedsOnlyDenials: true})
+}
+
+func (l Logs) read(ctx context.Context, env Env, o kafkalog.Options) (*kafkalog.Log, error) {
 	progress := NewProgress(env.Stderr)
-	log, err := kafkalog.Read(ctx, l, env.Stdin, kafkalog.Options{Progress: progress.Set})
+	o.Progress = progress.Set
+	log, err := kafkalog.Read(ctx, l, env.Stdin, o)
 	progress.Stop()
 	if err != nil {
 		return nil, NotRun(err)
