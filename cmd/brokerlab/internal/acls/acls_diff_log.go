@@ -64,10 +64,11 @@ func (o *aclsDiffOptions) runLog(ctx context.Context, env cli.Env, args []string
 	if err != nil {
 		return err
 	}
-	traffic, err := o.readTraffic(ctx, env, o.logs)
+	log, err := o.logs.Read(ctx, env)
 	if err != nil {
 		return err
 	}
+	traffic := o.trafficOf(log)
 	doubts, err := o.doubts(ctx, env, sides, traffic.Coverage, traffic.MissingController() == "")
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/kafka/toolcommand"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalog"
 )
 
@@ -56,7 +58,11 @@ A row that cannot be answered is named on standard error, and makes the exit sta
 
 --log explains each distinct denial in an authorizer log under today's ACLs, and prints the command that grants what the client
 needs on that resource. If its ACLs and requests do not show whether it consumes, produces or only describes, there is one command
-for each role. It warns if an ACL can open the cluster. A client that did not authenticate (User:ANONYMOUS) gets no command.
+for each role. A group whose name looks generated also gets one for its prefix. For a KafkaUser, the output has its file
+and the entry for its acls instead. Kafka logs denials at its default level. To run a command:
+` + toolcommand.Variables + `
+
+--log warns if an ACL can open the cluster. A client that did not authenticate (User:ANONYMOUS) gets no command.
 Without ACLs, it lists the denials as they were logged. The text has at most 50 denials, and JSON has all. It also counts the
 failed logins, TLS handshakes and refusals by per-IP limits in a server log, which do not change the exit status.
 
@@ -129,31 +135,36 @@ func (o *explainOptions) run(ctx context.Context, env cli.Env) error {
 // explainLog is --log. asBatch is the error of reading the file as CSV, if that was tried.
 func (o *explainOptions) explainLog(ctx context.Context, env cli.Env, setup *aclsource.Setup, asBatch error) error {
 	note := cli.Noting(env.Stderr)
-	traffic, err := o.readTraffic(ctx, env, o.logs)
-	if asBatch == nil && errors.Is(err, kafkalog.ErrNoEntry) {
-		note(aclexplain.UnseenDenial)
+	log, err := o.logs.ReadDenials(ctx, env)
+	if errors.Is(err, kafkalog.ErrNoEntry) {
+		err = cli.NotRun(fmt.Errorf("%w\n%s", err, aclexplain.UnseenDenial))
 	}
 	if err != nil {
 		return cmp.Or(asBatch, err)
 	}
+	traffic := o.trafficOf(log)
 	hasACLs := len(o.files) > 0 || o.Servers != ""
 	answers, unproven := aclexplain.New(setup).Denials(traffic, hasACLs)
 	note(textfmt.Plural(len(answers), "distinct denial") + ", from " + traffic.Account())
-	if aclexplain.MayLackDenial(traffic.Log, answers) {
-		note(aclexplain.UnseenDenial)
-	}
-	if !hasACLs && len(answers) > 0 {
-		note("Give the ACLs to see which denials still hold, and whether a command would undo a host restriction.")
-	}
 	if o.format == cli.FormatJSON {
 		cli.PrintFailedLogins(env.Stderr, traffic.FailedLogins)
 	} else {
 		cli.PrintFailedLogins(env.Stdout, traffic.FailedLogins)
 	}
-	if errors.Is(unproven, aclexplain.ErrUnread) {
-		return cmp.Or(o.print(env, setup, answers), unproven)
+	err = o.print(env, setup, answers)
+	if o.format == cli.FormatJSON && slices.ContainsFunc(answers, hasCommand) {
+		note(toolcommand.Variables)
 	}
-	return cmp.Or(o.print(env, setup, answers), failureOf(answers), unproven)
+	if !hasACLs && len(answers) > 0 {
+		note("Give the ACLs to see which denials still hold, and whether a command would undo a host restriction.")
+	}
+	if aclexplain.MayLackDenial(log, answers) {
+		note(aclexplain.UnseenDenial)
+	}
+	if errors.Is(unproven, aclexplain.ErrUnread) {
+		return cmp.Or(err, unproven)
+	}
+	return cmp.Or(err, failureOf(answers), unproven)
 }
 
 // failureOf returns an error with the status for a denial if a request fails.

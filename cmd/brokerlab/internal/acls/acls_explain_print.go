@@ -1,7 +1,6 @@
 package acls
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/kafka/toolcommand"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 )
 
@@ -117,33 +117,17 @@ func printBatch(out io.Writer, v kafkaversion.Version, answers []aclexplain.Answ
 		for _, r := range contextRows(v, a) {
 			w.line(indent+r.lead+": ", r.text)
 		}
-		if a.Logged == nil || commandsText(a.Logged) == "" {
-			continue
+		if a.Logged != nil {
+			printRemedies(w, indent, a.Logged)
 		}
-		for _, warning := range a.Logged.Warnings {
-			w.line(indent+"warning: ", warning)
-		}
-		fmt.Fprintln(w, indent+strings.ReplaceAll(commandsText(a.Logged), "\n", "\n"+indent)) // not wrapped, so that it can be pasted
+	}
+	if slices.ContainsFunc(answers, hasCommand) {
+		fmt.Fprintln(w, "# "+toolcommand.Variables)
 	}
 	if slices.ContainsFunc(answers, func(a aclexplain.Answer) bool { return changesOnUpgrade(v, &a) }) {
 		fmt.Fprintln(w, upgradeHint+".")
 	}
 	return w.Flush()
-}
-
-// commandsText is the command for a denial, or one for each role that its client may have.
-func commandsText(l *aclexplain.Logged) string {
-	if len(l.RoleFixes) == 0 {
-		return l.Fix
-	}
-	lines := []string{"# Run only the command that fits the client's role."}
-	if l.Fix != "" {
-		lines = append(lines, "# For a "+cmp.Or(l.Role, "monitor or another tool that only describes it")+":", l.Fix)
-	}
-	for _, r := range l.RoleFixes {
-		lines = append(lines, "# For a "+r.Role+":", r.Fix)
-	}
-	return strings.Join(lines, "\n")
 }
 
 // printDenials prints the most frequent denials of a log, and counts the others.
@@ -172,17 +156,32 @@ func printExplanation(out io.Writer, v kafkaversion.Version, a *aclexplain.Answe
 	for _, r := range rows {
 		w.line(textfmt.Pad(r.lead, labelWidth), r.text)
 	}
-	if len(a.Candidates) > 0 {
-		fmt.Fprintln(w, "\nThe ACLs for the resource, then the principal's other ACLs for its type, in Kafka's order:")
+	printCandidates(w, a)
+	return w.Flush()
+}
+
+// printCandidates lists the ACLs that were considered, with those of the principal first.
+func printCandidates(w wrapped, a *aclexplain.Answer) {
+	const mostOfOthers = 5
+	own, others := a.SplitCandidates()
+	shownOthers := others[:min(len(others), mostOfOthers)]
+	list := func(heading string, candidates []acl.Candidate) {
+		if len(candidates) > 0 {
+			fmt.Fprintln(w, "\n"+heading)
+		}
+		for _, c := range candidates {
+			w.line("  ", aclsource.Text(c.Binding))
+			w.line("      ", candidateText(c, a.Reason))
+		}
 	}
-	for _, c := range a.Candidates {
-		w.line("  ", aclsource.Text(c.Binding))
-		w.line("      ", candidateText(c, a.Reason))
+	list("The principal's ACLs for the resource, then its other ACLs for this type of resource:", own)
+	list("The ACLs of other principals for the resource:", shownOthers)
+	if hidden := len(others) - len(shownOthers); hidden > 0 {
+		fmt.Fprintf(w, "  and %d more of other principals (see --format json)\n", hidden)
 	}
 	if a.More > 0 {
 		fmt.Fprintf(w, "  and %d more\n", a.More)
 	}
-	return w.Flush()
 }
 
 // candidateText describes the role of an ACL in a decision: whether the ACL applies, or why not. reason is the decision

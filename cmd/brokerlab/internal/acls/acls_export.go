@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -140,26 +139,36 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 }
 
 func (o *exportOptions) write(env cli.Env, to aclfile.Format, loaded *aclsource.Setup) error {
-	o.options.KafkaUsers = &loaded.KafkaUsers
-	var text bytes.Buffer
-	warnings, err := aclfile.Export(&text, to, deduplicate(loaded.ACLs), o.options)
+	text, warnings, err := o.render(to, loaded.ACLs, &loaded.KafkaUsers)
 	if err != nil {
 		return err
-	}
-	switch {
-	case len(loaded.ACLs) == 0 && o.Servers != "" && o.copyOnly:
-		warnings = append(warnings, "the cluster at "+o.Servers+" has no ACLs")
-	case to == aclfile.Strimzi && !loaded.KafkaUsers.Covers(loaded.ACLs):
-		warnings = append(warnings, o.strimziWarnings()...)
 	}
 	if warnErr := warn(env, warnings...); warnErr != nil {
 		return warnErr
 	}
 	if o.output == "" {
-		_, err = io.Copy(env.Stdout, &text)
+		_, err = env.Stdout.Write(text)
 		return err
 	}
-	return cli.WriteOutput("--output", o.output, text.Bytes())
+	return cli.WriteOutput("--output", o.output, text)
+}
+
+// render returns the text of the ACLs in a format, and the warnings about it.
+func (o *exportOptions) render(
+	to aclfile.Format, acls []acl.Binding, users *aclfile.KafkaUsers,
+) ([]byte, []string, error) {
+	options := o.options
+	options.KafkaUsers = users
+	var text bytes.Buffer
+	warnings, err := aclfile.Export(&text, to, deduplicate(acls), options)
+	copiesCluster := o.Servers != "" && o.copyOnly
+	switch {
+	case len(acls) == 0 && copiesCluster:
+		warnings = append(warnings, "the cluster at "+o.Servers+" has no ACLs")
+	case to == aclfile.Strimzi && !users.Covers(acls):
+		warnings = append(warnings, o.strimziWarnings()...)
+	}
+	return text.Bytes(), warnings, err
 }
 
 // replaces reports whether the output is the input of this name.

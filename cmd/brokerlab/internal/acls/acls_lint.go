@@ -45,14 +45,14 @@ cluster or from files (- is standard input). It reports:
 - an open cluster, where anybody can change the ACLs, and brokers whose own principal lacks CLUSTER_ACTION
 - principals that no client listener gives, by the listeners and mapping rules in --properties
 - hosts that never match: host names, globs, IPv6 addresses that Java prints differently, invalid ranges, and CIDR ranges on
-Kafka before 4.4; ranges that are not what they look like, and exact hosts that fold into fewer ranges
+Kafka before 4.4; ranges that are not what they look like
 - stray quotes, unexpanded variables, lists, globs, names that no topic can have, and operations that a resource does not have
 - duplicates, ACLs without effect, and an ALLOW that a DENY cancels
 - a DENY for IPv4 only, if a listener is on every address; with --dual-stack, any ACL for IPv4 only
 - with --log, each ALLOW that no logged request needs; the log must be at DEBUG
 
 The text output shows 10 findings of each kind; --all and --format json show all. Remarks, such as READ on a topic without any
-group, are not findings. Checks that lack settings are named at the end.
+group or hosts that fold into fewer ranges, are not findings. Checks that lack settings are named at the end.
 
 ` + kafkalog.EnableHint(kafkalog.AuthorizerLogger) + `
 
@@ -97,11 +97,11 @@ func (o *aclsLintOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	var traffic *acltraffic.Traffic
 	if len(o.logs) > 0 {
-		var gaps []string
-		if traffic, gaps, err = o.readLog(ctx, env, o.logs); err != nil {
+		var uncovered []string
+		if traffic, uncovered, err = o.readLog(ctx, env, o.logs); err != nil {
 			return err
 		}
-		if len(gaps) > 0 {
+		if gaps := append(traffic.Gaps(), uncovered...); len(gaps) > 0 {
 			return fmt.Errorf("cannot tell which ACLs are unused (%s): %s", traffic.Account(), strings.Join(gaps, "\n"))
 		}
 	}

@@ -101,7 +101,7 @@ func (o *aclsMatrixOptions) selection(env cli.Env, setup *aclsource.Setup) (audi
 	case o.principal == "":
 		return selected, nil
 	}
-	identity, err := aclexplain.Identify(setup.Config, o.principal, o.listener)
+	identity, err := aclexplain.New(setup).Identify(o.principal, o.listener)
 	if err != nil {
 		return selected, err
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclimpact"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/acltraffic"
@@ -36,9 +36,15 @@ func newACLsSuggest(env cli.Env) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "suggest [FILE …] --log FILE",
 		Short: "Derive the least ACLs for the requests in an authorizer log",
-		Long: `Print the least ACLs under which the requests in an authorizer log succeed. The log must be at DEBUG, from all brokers and
-controllers. With ACL files or a cluster, print only the missing ones. Nothing is applied: review the result, as clients choose its names.
-Restart each application while the nodes log. A warning says if its start is missing, or if it will not see new topics or groups.
+		Long: `Print the least ACLs under which the requests in an authorizer log succeed. Nothing is applied: review
+the result, as clients choose its names.
+
+With ACL files or a cluster, only the missing ACLs are printed. --to strimzi instead prints each KafkaUser that gains
+an ACL, as the input has it and with all its ACLs, because an applied KafkaUser replaces the old one.
+
+Kafka logs denials by default, and --include-denied grants them. For all other requests the log must be at DEBUG, from
+all brokers and controllers. Restart each application while the nodes log. A warning says if its start is missing, or
+if it will not see new topics or groups.
 
 A denied request of a client that did not authenticate (User:ANONYMOUS) gets no ACL. A warning names each ACL that applies to such
 clients, or that lets a principal change ACLs or act as a broker. Where the existing ACLs restrict hosts, the client's address replaces *.
@@ -101,14 +107,12 @@ func (o *suggestOptions) run(ctx context.Context, env cli.Env) error {
 	if err = cmp.Or(err, o.parse(setup)); err != nil {
 		return cli.Usage(err.Error())
 	}
-	traffic, gaps, err := o.readLog(ctx, env, o.logs)
+	traffic, uncovered, err := o.readLog(ctx, env, o.logs)
 	if err != nil {
 		return err
 	}
-	for _, principal := range o.Principals {
-		if !slices.ContainsFunc(traffic.Series, func(s *kafkalog.Series) bool { return s.Principal == principal }) {
-			return cli.NotRun(fmt.Errorf("the log has no request of %q: give --principal as it is logged, Type:name", principal))
-		}
+	if err = aclexplain.CheckLogged(traffic.Log, o.Principals); err != nil {
+		return cli.NotRun(err)
 	}
 	o.Keeps = func(b acl.Binding) bool {
 		_, refused := aclfile.Export(io.Discard, to, []acl.Binding{b}, o.options)
@@ -122,13 +126,18 @@ func (o *suggestOptions) run(ctx context.Context, env cli.Env) error {
 		return cli.NotRun(err)
 	}
 	cli.Noting(env.Stderr)(textfmt.Plural(len(s.ACLs), "ACL") + " to add, from " + traffic.Account())
-	return o.print(env, to, s, strings.Join(gaps, "\n"))
+	s.Gaps = append(s.Gaps, uncovered...)
+	return o.print(env, to, setup, s)
 }
 
-// print writes the ACLs, after the warnings and notes. Each of those stays one line, for grep.
-func (o *suggestOptions) print(env cli.Env, to aclfile.Format, s *acltraffic.Suggestion, gaps string) error {
-	if gaps != "" && s.ACLs != nil {
-		fmt.Fprintln(env.Stderr, "warning: ACLs may be missing:", gaps)
+// print writes the ACLs, and then the warnings and notes. Each of those stays one line, for grep.
+func (o *suggestOptions) print(env cli.Env, to aclfile.Format, setup *aclsource.Setup, s *acltraffic.Suggestion) error {
+	gaps := strings.Join(s.Gaps, "\n")
+	var err error
+	if gaps != "" && s.ACLs == nil {
+		err = cli.NotRun(errors.New(gaps))
+	} else {
+		err = o.printACLs(env, to, setup, s)
 	}
 	for _, line := range s.Warnings.Lines() {
 		fmt.Fprintln(env.Stderr, "warning:", line)
@@ -136,35 +145,55 @@ func (o *suggestOptions) print(env cli.Env, to aclfile.Format, s *acltraffic.Sug
 	for _, line := range s.Notes.Lines() {
 		fmt.Fprintln(env.Stderr, "note:", line)
 	}
-	if gaps != "" && s.ACLs == nil {
-		return cli.NotRun(errors.New(gaps))
+	if gaps != "" && s.ACLs != nil { // last, because it can end with commands
+		fmt.Fprintln(env.Stderr, "warning: ACLs may be missing:", gaps)
 	}
-	err := o.write(env, to, &aclsource.Setup{ACLs: s.ACLs})
 	if err == nil && s.Fails {
 		return cli.Failed(errors.New("some requests get no ACL: see the warnings"))
 	}
 	return err
 }
 
-// readTraffic reads authorizer logs. With --bootstrap-server, the caller must compare their nodes with the cluster's.
-func (s *aclSource) readTraffic(ctx context.Context, env cli.Env, logs cli.Logs) (*acltraffic.Traffic, error) {
-	log, err := logs.Read(ctx, env)
-	if err != nil {
-		return nil, err
+// printACLs writes the missing ACLs or, for Strimzi, the whole users that gain them. It adds a note on how to apply
+// them.
+func (o *suggestOptions) printACLs(
+	env cli.Env, to aclfile.Format, setup *aclsource.Setup, s *acltraffic.Suggestion,
+) (err error) {
+	acls := s.ACLs
+	var users aclfile.KafkaUsers
+	if to == aclfile.Strimzi {
+		if users, acls, err = setup.KafkaUsers.Gaining(setup.ACLs, s.ACLs); err != nil {
+			return err
+		}
 	}
-	traffic := acltraffic.New(log)
-	traffic.AllNodes = s.Servers != ""
-	return traffic, nil
+	text, warnings, err := o.render(to, acls, &users)
+	if err != nil {
+		return err
+	}
+	s.NoteHowToApply(setup, to)
+	_, err = env.Stdout.Write(text)
+	return cmp.Or(err, warn(env, warnings...))
 }
 
-// readLog reads authorizer logs. gaps says why they may lack requests, such as those to a node of the cluster at --bootstrap-server.
-func (s *aclSource) readLog(ctx context.Context, env cli.Env, logs cli.Logs) (traffic *acltraffic.Traffic, gaps []string, err error) {
-	if traffic, err = s.readTraffic(ctx, env, logs); err != nil {
+// trafficOf returns the requests of a log. With --bootstrap-server, the caller must compare its nodes with the
+// cluster's.
+func (s *aclSource) trafficOf(log *kafkalog.Log) *acltraffic.Traffic {
+	traffic := acltraffic.New(log)
+	traffic.AllNodes = s.Servers != ""
+	return traffic
+}
+
+// readLog reads authorizer logs. uncovered says why they may lack requests to the cluster at --bootstrap-server.
+func (s *aclSource) readLog(
+	ctx context.Context, env cli.Env, logs cli.Logs,
+) (traffic *acltraffic.Traffic, uncovered []string, err error) {
+	log, err := logs.Read(ctx, env)
+	if err != nil {
 		return nil, nil, err
 	}
-	own := traffic.Gaps()
+	traffic = s.trafficOf(log)
 	if s.Servers == "" {
-		return traffic, own, nil
+		return traffic, nil, nil
 	}
 	cl, err := s.Open(env)
 	if err != nil {
@@ -172,8 +201,8 @@ func (s *aclSource) readLog(ctx context.Context, env cli.Env, logs cli.Logs) (tr
 	}
 	defer cl.Kgo.Close()
 	err = cl.Call(ctx, func(ctx context.Context) error {
-		gaps, err = aclimpact.Uncovered(ctx, cl.Kgo, traffic.Coverage)
+		uncovered, err = aclimpact.Uncovered(ctx, cl.Kgo, traffic.Coverage)
 		return err
 	})
-	return traffic, append(own, gaps...), cli.DefaultStatus(cli.StatusNotRun, err)
+	return traffic, uncovered, cli.DefaultStatus(cli.StatusNotRun, err)
 }

@@ -12,11 +12,14 @@ import (
 type proposedFix struct {
 	Notes  []string `json:"notes"`
 	Logged struct {
-		Fix           string                       `json:"fix"`
-		Warnings      []string                     `json:"warnings"`
-		Role          string                       `json:"role"`
-		RoleFixes     []struct{ Role, Fix string } `json:"roleFixes"`
-		WritesNoTopic bool                         `json:"writesNoTopic"`
+		Fix           string                              `json:"fix"`
+		Warnings      []string                            `json:"warnings"`
+		Role          string                              `json:"role"`
+		RoleFixes     []struct{ Role, Fix string }        `json:"roleFixes"`
+		Entry         string                              `json:"entry"`
+		KafkaUser     aclfile.KafkaUser                   `json:"kafkaUser"`
+		PrefixFix     struct{ Prefix, Fix, Entry string } `json:"prefixFix"`
+		WritesNoTopic bool                                `json:"writesNoTopic"`
 	} `json:"logged"`
 }
 

@@ -36,9 +36,8 @@ func TestAdviceOfALoggerWarnsOfCredentialsAndRestoresTheLevel(t *testing.T) {
 	deprecated := " --log " + fileOfLines(t, "deprecated.log", strings.Replace(request, `"correlationId"`, `"requestApiVersionDeprecated":true,"correlationId"`, 1))
 	diff := "acls diff " + exampleACLs + " " + exampleACLs
 	for _, test := range []struct{ line, restore string }{
-		{"acls explain " + exampleACLs + empty, restoreAuthorizer},
+		{"acls suggest " + exampleACLs + empty, restoreAuthorizer},
 		{"acls suggest" + denials, restoreAuthorizer},
-		{"acls suggest --include-denied" + denials, restoreAuthorizer},
 		{"acls suggest" + requests, restoreAuthorizer},
 		{"acls lint " + exampleACLs + denials, restoreAuthorizer},
 		{diff + denials, restoreAuthorizer},

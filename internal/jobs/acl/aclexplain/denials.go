@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/acltraffic"
@@ -15,10 +16,11 @@ import (
 
 // Logged is a denial in a log.
 type Logged struct {
+	Remedy // it adds the missing ACL
+
 	Request  string   `json:"request"`
 	Count    int      `json:"count"`
 	Fails    bool     `json:"fails"`              // the request fails under the setup's ACLs, or WritesNoTopic is set
-	Fix      string   `json:"fix,omitempty"`      // a shell command that adds the missing ACL
 	Warnings []string `json:"warnings,omitempty"` // what else that ACL allows
 
 	Rule        string `json:"rule,omitempty"`        // that decided in the log: DefaultDeny, MatchingAcl, or Response for the request log
@@ -32,6 +34,10 @@ type Logged struct {
 	WritesNoTopic bool      `json:"writesNoTopic,omitempty"` // an idempotent producer lacks WRITE on a topic that the log does not name
 	AllowedBy     string    `json:"allowedBy,omitempty"`     // what lets the request succeed, although this check is denied
 
+	// KafkaUser is the Strimzi user that must get the ACL. Strimzi removes one that a command adds.
+	KafkaUser *aclfile.KafkaUser `json:"kafkaUser,omitempty"`
+	PrefixFix *PrefixFix         `json:"prefixFix,omitempty"`
+
 	position int
 }
 
@@ -43,7 +49,7 @@ func (l *Logged) HasDecidingRule() bool { return !l.WithoutACLs && !l.Unread && 
 // some principals have only the log's decision.
 func (e *Explainer) Denials(t *acltraffic.Traffic, hasACLs bool) (answers []Answer, err error) {
 	proposer := acltraffic.NewProposer(t, e.setup, acltraffic.Options{})
-	advice := adviser{proposer, acltraffic.NewRoles(t, proposer.Judge)}
+	advice := adviser{proposer, e.setup, acltraffic.NewRoles(t, proposer.Judge), e.setup.KafkaUsers.ByPrincipal()}
 	var unread error
 	for n := range t.Denied() {
 		a := e.Explain(Query{Query: n.Query, Identity: &Identity{Principal: n.Principal}})
@@ -93,11 +99,13 @@ func requestName(n *acltraffic.Need) string {
 const UnseenDenial = `Without the request log, one denial cannot be seen: InitProducerId fails with "Cluster authorization failed" ` +
 	"if an idempotent producer has WRITE on no topic. The authorizer logs that only at TRACE. Grant WRITE on the producer's topic."
 
-// MayLackDenial reports whether [UnseenDenial] applies to a log with these denials.
+// MayLackDenial reports whether [UnseenDenial] applies to a log with these denials, none of which
+// explains a failure.
 func MayLackDenial(log *kafkalog.Log, denials []Answer) bool {
 	total := log.Total()
 	hasRequestLog := total.Requests > total.Deprecated
-	return !hasRequestLog && !slices.ContainsFunc(denials, func(a Answer) bool { return a.Operation == acl.IdempotentWrite })
+	explains := func(a Answer) bool { return a.Logged.Fails || a.Operation == acl.IdempotentWrite }
+	return !hasRequestLog && !slices.ContainsFunc(denials, explains)
 }
 
 const writesNoTopic = "this principal may write to no topic from this address"

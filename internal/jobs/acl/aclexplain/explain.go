@@ -99,7 +99,7 @@ func inOtherVersion(s *aclsource.Setup) *aclsource.Setup {
 func (e *Explainer) Parse(r Request) (Query, error) {
 	q := Query{Query: acl.Query{Name: r.ResourceName}}
 	var errs [4]error
-	q.Identity, errs[0] = e.identify(r.Principal, r.Listener)
+	q.Identity, errs[0] = e.Identify(r.Principal, r.Listener)
 	lacksHost := r.Host == "" && r.MayLackHost
 	var invalidHost error
 	if q.Client, invalidHost = netip.ParseAddr(r.Host); invalidHost != nil && !lacksHost {
@@ -142,10 +142,14 @@ func (e *Explainer) checkClient(q *Query) error {
 	return nil
 }
 
-func (e *Explainer) identify(who, listener string) (*Identity, error) {
+// Identify is the function [Identify] for the setup. Its errors name the principal that was probably meant.
+func (e *Explainer) Identify(who, listener string) (*Identity, error) {
 	key := [2]string{who, listener}
 	if id := e.identities[key]; id != nil {
 		return id, nil
+	}
+	if isBareName(who) {
+		return nil, bareNameError(who, e.principalNamed(who))
 	}
 	id, err := Identify(e.setup.Config, who, listener)
 	if err != nil {
@@ -186,3 +190,20 @@ func (e *Explainer) answer(q Query, own acl.Explanation) Answer {
 }
 
 func byRange(r acl.Reason) bool { return r.Deciding != nil && r.Deciding.HasRange() }
+
+// SplitCandidates separates the candidates that concern the principal from those of other principals. Its own begin
+// with those that apply, and are otherwise in Kafka's order.
+func (a *Answer) SplitCandidates() (own, others []acl.Candidate) {
+	var applying []acl.Candidate
+	for _, c := range a.Candidates {
+		switch c.Mismatch {
+		case acl.Applies:
+			applying = append(applying, c)
+		case acl.OtherPrincipal:
+			others = append(others, c)
+		default:
+			own = append(own, c)
+		}
+	}
+	return append(applying, own...), others
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalog"
 )
 
 var commonNameAttribute = regexp.MustCompile(`(?i)(?:^|[,+] *)CN *= *((?:\\.|[^,+])+)`)
@@ -52,7 +53,41 @@ func (e *Explainer) withNearMatch(who string, err error) error {
 	return err
 }
 
-// namesakes returns the super users and the principals of ACLs that have the common name of who.
+// principalNamed returns the principal that a name without a type probably means: one of the setup, or else the one
+// that the listeners give.
+func (e *Explainer) principalNamed(name string) string {
+	plain := "User:" + name
+	known := e.namesakes(plain)
+	if slices.Contains(known, plain) {
+		known = slices.Concat([]string{plain}, known)
+	}
+	for _, who := range slices.Concat(known, []string{plain, "User:CN=" + name}) {
+		if NoSuchClient(e.setup, who, false) == "" {
+			return who
+		}
+	}
+	return plain
+}
+
+// CheckLogged returns an error if a log has no request of one of the principals. It names a logged one with the same
+// common name.
+func CheckLogged(log *kafkalog.Log, principals []string) error {
+	for _, who := range principals {
+		if slices.ContainsFunc(log.Series, func(s *kafkalog.Series) bool { return s.Principal == who }) {
+			continue
+		}
+		name := commonName("User:" + strings.TrimPrefix(who, "User:"))
+		form := "Type:name"
+		isNamesake := func(s *kafkalog.Series) bool { return commonName(s.Principal) == name }
+		if i := slices.IndexFunc(log.Series, isNamesake); i >= 0 {
+			form = "such as " + textfmt.Printable(log.Series[i].Principal)
+		}
+		return fmt.Errorf("the log has no request of %q: give --principal as it is logged, %s", who, form)
+	}
+	return nil
+}
+
+// namesakes returns the super users and the principals of ACLs and KafkaUsers that have the common name of who.
 func (e *Explainer) namesakes(who string) []string {
 	if e.byCommonName == nil {
 		e.indexCommonNames()
@@ -65,6 +100,9 @@ func (e *Explainer) indexCommonNames() {
 	maps.Copy(principals, e.setup.SuperUsers)
 	for _, b := range e.setup.ACLs {
 		principals[b.Principal] = struct{}{}
+	}
+	for who := range e.setup.KafkaUsers.ByPrincipal() {
+		principals[who] = struct{}{}
 	}
 	e.byCommonName = map[string][]string{}
 	for _, who := range slices.Sorted(maps.Keys(principals)) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
@@ -33,8 +34,8 @@ func Identify(c *serverconfig.Config, who, listener string) (Identity, error) {
 	switch {
 	case who == "":
 		return Identity{}, errors.New("missing principal: give Type:name, or the distinguished name of a certificate")
-	case !typed && !strings.Contains(who, "="):
-		return Identity{}, fmt.Errorf("invalid principal %q: give Type:name, such as User:%s, or the distinguished name of a certificate", who, who)
+	case isBareName(who):
+		return Identity{}, bareNameError(who, "User:"+who)
 	}
 	c = c.ForClient(who)
 	var chosen []serverconfig.Listener
@@ -52,6 +53,14 @@ func Identify(c *serverconfig.Config, who, listener string) (Identity, error) {
 		return identifyName(c, who, chosen)
 	}
 	return identifySubject(c, who, chosen)
+}
+
+// isBareName reports whether who is a name without a type, and not a certificate's subject.
+func isBareName(who string) bool { return who != "" && !strings.ContainsAny(who, ":=") }
+
+func bareNameError(who, example string) error {
+	return fmt.Errorf("invalid principal %q: give Type:name, such as %s, or the distinguished name of a certificate",
+		who, textfmt.Printable(example))
 }
 
 // identifyName checks that a client can be who on the chosen listener, if there is one.

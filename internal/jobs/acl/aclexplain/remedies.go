@@ -2,34 +2,43 @@ package aclexplain
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclcommand"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/acltraffic"
 )
 
-// RoleFix is the command for one role that a denied client may have.
-type RoleFix struct {
-	Role string `json:"role"` // consumer, producer or monitor
-	Fix  string `json:"fix"`
+// Remedy is one missing ACL, in the forms in which a user can add it.
+type Remedy struct {
+	Fix   string `json:"fix,omitempty"`   // a shell command
+	Entry string `json:"entry,omitempty"` // an item for the acls of [Logged.KafkaUser], which replaces the command
 }
 
-// adviser finds the commands that make a denied client work.
+// RoleFix is the remedy for one role that a denied client may have.
+type RoleFix struct {
+	Role string `json:"role"` // consumer, producer or monitor
+	Remedy
+}
+
+// PrefixFix is the alternative for a group whose name looks generated.
+type PrefixFix struct {
+	Prefix string `json:"prefix"`
+	Role   string `json:"role,omitempty"` // consumer, if it grants READ after a denied DESCRIBE
+	Remedy
+}
+
+// adviser finds the remedies that make a denied client work.
 type adviser struct {
 	*acltraffic.Proposer
 
+	setup *aclsource.Setup
 	roles *acltraffic.Roles
+	users map[string]aclfile.KafkaUser // by principal
 }
 
-// nextQuery is the check that follows a need, for a client with a role.
-func nextQuery(n *acltraffic.Need, role acltraffic.Role) acl.Query {
-	q := n.Query
-	q.Operation = role.Operation
-	return q
-}
-
-// advise adds the commands for a denial, or the reason why there is none.
+// advise adds the remedies for a denial, or the reason why there is none.
 func (v adviser) advise(a *Answer, n *acltraffic.Need) {
 	p := v.Propose(n, n.Query)
 	if p.Refusal != nil {
@@ -38,31 +47,87 @@ func (v adviser) advise(a *Answer, n *acltraffic.Need) {
 	}
 	a.Notes = append(a.Notes, p.Notes...)
 	a.Logged.Warnings = p.Warnings
+	v.findKafkaUser(a, p.ACL)
 	if role, isKnown := v.roles.Infer(n); isKnown {
-		a.Notes = append(a.Notes, fmt.Sprintf("its ACLs or requests are those of a %s, which needs %s next; a monitor needs only DESCRIBE", role.Name, role.Operation))
+		const text = "its ACLs or requests are those of a %s, which needs %s next; a monitor needs only DESCRIBE"
+		a.Notes = append(a.Notes, fmt.Sprintf(text, role.Name, role.Operation))
 		a.Logged.Role = role.Name
-		a.Logged.Fix = v.commandFor(a, n, role)
+		a.Logged.Remedy = v.remedyFor(a, n, role)
 		if n.Type == acl.Group { // a lag monitor that may read a topic looks the same
-			a.Logged.RoleFixes = []RoleFix{{"monitor", aclcommand.Text("--add", p.ACL)}}
+			a.Logged.RoleFixes = []RoleFix{{"monitor", a.Logged.remedyOf(p.ACL)}}
 		}
+	} else {
+		a.Logged.Remedy = a.Logged.remedyOf(p.ACL)
+		for _, role := range n.PossibleRoles() {
+			if remedy := v.remedyFor(a, n, role); remedy.Fix != "" {
+				a.Logged.RoleFixes = append(a.Logged.RoleFixes, RoleFix{role.Name, remedy})
+			}
+		}
+	}
+	v.offerPrefix(a, n)
+}
+
+// findKafkaUser records the KafkaUser that must get an ACL, or notes why a Strimzi cluster has none for it.
+func (v adviser) findKafkaUser(a *Answer, b acl.Binding) {
+	if len(v.users) == 0 {
 		return
 	}
-	a.Logged.Fix = aclcommand.Text("--add", p.ACL)
-	for _, role := range n.PossibleRoles() {
-		if fix := v.commandFor(a, n, role); fix != "" {
-			a.Logged.RoleFixes = append(a.Logged.RoleFixes, RoleFix{role.Name, fix})
-		}
+	user, isKnown := v.users[b.Principal]
+	_, err := aclfile.StrimziEntry(b)
+	switch {
+	case !isKnown:
+		a.Notes = append(a.Notes, "no KafkaUser of the input has this principal; if Strimzi manages it, give its file")
+	case err != nil:
+		a.Notes = append(a.Notes, err.Error()+"; Strimzi may remove the ACL that the command adds")
+	default:
+		a.Logged.KafkaUser = &user
+	}
+	if why := v.setup.WhyIgnored(b.Principal); why != "" {
+		a.Notes = append(a.Notes, "an entry has no effect until this is corrected: "+why)
 	}
 }
 
-// commandFor returns the command that grants what a role needs. If there is none, it adds a note and returns "".
-func (v adviser) commandFor(a *Answer, n *acltraffic.Need, role acltraffic.Role) string {
-	p := v.Propose(n, nextQuery(n, role))
+// remedyOf returns the remedy that adds an ACL.
+func (l *Logged) remedyOf(b acl.Binding) Remedy {
+	remedy := Remedy{Fix: aclcommand.Text("--add", b)}
+	if l.KafkaUser != nil {
+		remedy.Entry, _ = aclfile.StrimziEntry(b) // findKafkaUser has checked the principal and the resource
+	}
+	return remedy
+}
+
+// remedyFor returns the remedy that grants what a role needs. If there is none, it adds a note.
+func (v adviser) remedyFor(a *Answer, n *acltraffic.Need, role acltraffic.Role) Remedy {
+	p := v.Propose(n, role.Next(n))
 	if p.Refusal != nil {
 		a.Notes = append(a.Notes, fmt.Sprintf("for a %s, %s: %s", role.Name, p.Refusal.Reason, p.Refusal.Subject))
-		return ""
+		return Remedy{}
 	}
-	return aclcommand.Text("--add", p.ACL)
+	return a.Logged.remedyOf(p.ACL)
+}
+
+// offerPrefix notes that a group's name looks generated, and adds the remedy that also covers the next name.
+func (v adviser) offerPrefix(a *Answer, n *acltraffic.Need) {
+	prefix, isGenerated := acltraffic.GeneratedPrefix(n.Name)
+	if n.Type != acl.Group || !isGenerated {
+		return
+	}
+	q := n.Query
+	alternative := PrefixFix{Prefix: prefix}
+	if roles := n.PossibleRoles(); len(roles) > 0 { // a group has only one
+		q = roles[0].Next(n)
+		alternative.Role = roles[0].Name
+	}
+	note := "the group's name looks generated, so the next start may be denied again: set a fixed group.id"
+	if p := v.ProposePrefix(n, q, prefix); prefix != "" && p.Refusal == nil {
+		alternative.Remedy = a.Logged.remedyOf(p.ACL)
+		a.Logged.PrefixFix = &alternative
+		note += ", or grant the prefix"
+		if v.AllowEveryone {
+			note += ", which closes all groups with that prefix to other principals"
+		}
+	}
+	a.Notes = append(a.Notes, note)
 }
 
 // noteSuccess says why a logged request succeeds today, and whether its client's next request would still be denied.
@@ -73,11 +138,7 @@ func (v adviser) noteSuccess(a *Answer, n *acltraffic.Need) {
 		note += ", because this is enough: " + a.Logged.AllowedBy
 	}
 	a.Notes = append(a.Notes, note)
-	roles := n.PossibleRoles()
-	works := func(role acltraffic.Role) bool { return v.Authorize(nextQuery(n, role)) }
-	if !slices.ContainsFunc(roles, works) {
-		for _, role := range roles {
-			a.Notes = append(a.Notes, fmt.Sprintf("a %s needs %s next, which is still denied", role.Name, role.Operation))
-		}
+	for _, role := range v.StillDenied(n) {
+		a.Notes = append(a.Notes, fmt.Sprintf("a %s needs %s next, which is still denied", role.Name, role.Operation))
 	}
 }

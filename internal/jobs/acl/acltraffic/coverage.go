@@ -14,7 +14,18 @@ import (
 
 // Gaps says why the logs cannot show that any change is safe or that any ACL is unused. It returns nil if they can. A text may have
 // several lines, and is safe for a terminal.
-func (t *Traffic) Gaps() (gaps []string) {
+func (t *Traffic) Gaps() []string { return t.gaps(levelWithCommands) }
+
+// levelAdvice is how much a result says about logs that are not at DEBUG.
+type levelAdvice uint8
+
+const (
+	levelWithCommands levelAdvice = iota // the gap, and the commands that change the level
+	levelInBrief                         // only the gap
+	levelNotNeeded                       // nothing
+)
+
+func (t *Traffic) gaps(advice levelAdvice) (gaps []string) {
 	const level = ": Kafka logs them if " + kafkalog.AuthorizerLogger + " is at DEBUG."
 	var clientLogs []string
 	for i := range t.Sources {
@@ -35,18 +46,27 @@ func (t *Traffic) Gaps() (gaps []string) {
 	if gaps == nil && t.Total().Allowed == 0 {
 		gaps = append(gaps, "a request log has no decisions of the authorizer"+level)
 	}
-	if gaps != nil {
+	switch {
+	case gaps == nil:
+		gaps = t.missingBrokers()
+	case advice == levelWithCommands:
 		gaps[len(gaps)-1] += "\n" + kafkalog.EnableHint(kafkalog.AuthorizerLogger)
-	} else if !slices.ContainsFunc(t.allowed(), isOfBroker) {
-		gaps = append(gaps, "no logged request was allowed to read, write or describe a topic or a group: give the logs of the brokers, not only of controllers")
-	}
-	if gaps == nil {
-		gaps = t.onlyInRequestLog()
+	case advice == levelNotNeeded:
+		gaps = nil
 	}
 	if t.NotUnderstood > 0 {
 		gaps = append(gaps, textfmt.Plural(t.NotUnderstood, "log line")+" could not be understood")
 	}
 	return append(clientLogs, gaps...)
+}
+
+// missingBrokers says why logs at DEBUG cannot be those of all brokers.
+func (t *Traffic) missingBrokers() []string {
+	if slices.ContainsFunc(t.allowed(), isOfBroker) {
+		return t.onlyInRequestLog()
+	}
+	return []string{"no logged request was allowed to read, write or describe a topic or a group: " +
+		"give the logs of the brokers, not only of controllers"}
 }
 
 // onlyInRequestLog names the producers and consumers that prove the authorizer's logs incomplete.

@@ -10,6 +10,25 @@ func stem(group string) string { return generatedPart.ReplaceAllString(group, "#
 
 var generatedPart = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f-]*|\d{4,}`)
 
+var (
+	// toolGroup matches the default group of Kafka's tools, whose random number can be short.
+	toolGroup = regexp.MustCompile(`^((?:console|perf)-consumer-)\d+$`)
+	// hexTail matches the start of a hexadecimal word, which is as random as the digits that follow it.
+	hexTail = regexp.MustCompile(`(^|[-_.])[0-9a-f]+$`)
+)
+
+// GeneratedPrefix reports whether a name looks generated, and returns its fixed start, which may be empty.
+func GeneratedPrefix(name string) (prefix string, isGenerated bool) {
+	if match := toolGroup.FindStringSubmatch(name); match != nil {
+		return match[1], true
+	}
+	part := generatedPart.FindStringIndex(name)
+	if part == nil {
+		return "", false
+	}
+	return hexTail.ReplaceAllString(name[:part[0]], "$1"), true
+}
+
 // Successors returns the needs that replace n when its application generates new names, each with the logged name that
 // it replaces. It returns none if no name looks generated.
 func (n *Need) Successors() iter.Seq2[string, *Need] {

@@ -66,6 +66,11 @@ func (p *Proposer) Propose(n *Need, q acl.Query) Proposal {
 	return p.propose(n, q, pattern)
 }
 
+// ProposePrefix is [Proposer.Propose] for all names with a prefix.
+func (p *Proposer) ProposePrefix(n *Need, q acl.Query, prefix string) Proposal {
+	return p.propose(n, q, acl.Pattern{Type: q.Type, Name: prefix, Kind: acl.Prefixed})
+}
+
 func (p *Proposer) propose(n *Need, q acl.Query, pattern acl.Pattern) Proposal {
 	request := textfmt.Printable(fmt.Sprintf("%s from %s: %s on %s %s", q.Principal, acl.HostText(q.Client), q.Operation, q.Type, q.Name))
 	if q.Principal == principal.Anonymous && !n.Allowed {

@@ -34,6 +34,22 @@ func (n *Need) PossibleRoles() []Role {
 	return nil
 }
 
+// Next returns the check that follows a need, for a client with this role.
+func (r Role) Next(n *Need) acl.Query {
+	q := n.Query
+	q.Operation = r.Operation
+	return q
+}
+
+// StillDenied returns the possible roles of a need's client, if the next request of each would be denied.
+func (j *Judge) StillDenied(n *Need) []Role {
+	roles := n.PossibleRoles()
+	if slices.ContainsFunc(roles, func(r Role) bool { return j.Authorize(r.Next(n)) }) {
+		return nil
+	}
+	return roles
+}
+
 // MayBeListed reports whether a denial may be only for a list of all topics or groups. Old releases name no request,
 // and also log what they filter out of a list.
 func (n *Need) MayBeListed() bool {

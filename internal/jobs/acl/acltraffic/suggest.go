@@ -3,8 +3,11 @@ package acltraffic
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalog"
 )
@@ -32,7 +35,8 @@ type Suggestion struct {
 	ACLs     []acl.Binding
 	Warnings Remarks // an ACL allows much, or an application may fail
 	Notes    Remarks
-	Fails    bool // a selected request fails even with the ACLs
+	Gaps     []string // why the logs may lack requests that need an ACL; see [Traffic.Gaps]
+	Fails    bool     // a selected request fails even with the ACLs
 }
 
 // suggester builds a suggestion. Its proposer's index grows by each suggested ACL.
@@ -43,6 +47,7 @@ type suggester struct {
 	traffic  *Traffic
 	monitors monitors
 	refused  []Need // they got no ACL, but another may still meet them
+	denied   []Need // they were denied in the log, and got an ACL
 }
 
 // Suggest returns the least ACLs to add to a setup so that the requests succeed without allow.everyone.if.no.acl.found.
@@ -64,14 +69,60 @@ func Suggest(t *Traffic, setup *aclsource.Setup, o Options) (*Suggestion, error)
 		}
 	}
 	s.Fails = slices.ContainsFunc(s.refused, func(n Need) bool { return s.Met(&n) != Allowed })
+	s.Gaps = t.gaps(s.levelAdvice(setup))
+	s.remarkOnNextRequests()
 	s.remarkOnCoverage()
 	if !setup.Version.Known && acl.CountCIDR(s.ACLs) > 0 {
 		s.Notes.Add("", setup.Version.String(), "CIDR hosts match only from Kafka 4.4 on")
 	}
-	if len(setup.ACLs) > 0 && s.ACLs != nil {
-		s.Notes.Add("", setup.From, "Strimzi and similar tools replace ACLs, so first merge these with those of")
-	}
 	return &s.Suggestion, nil
+}
+
+// NoteHowToApply says what the output in a format does to the existing ACLs of a setup.
+func (s *Suggestion) NoteHowToApply(setup *aclsource.Setup, to aclfile.Format) {
+	users := setup.KafkaUsers.ByPrincipal()
+	for _, b := range s.ACLs {
+		user, isKnown := users[b.Principal]
+		place := aclsource.Placed(user.File, user.Line, user.Name)
+		switch {
+		case isKnown && to == aclfile.Strimzi:
+			s.Notes.Add("", place, "the output replaces only these KafkaUsers, not their whole files")
+		case isKnown:
+			s.Notes.Add("", place, "Strimzi removes ACLs that a KafkaUser lacks, so give --to strimzi for")
+		case to != aclfile.Strimzi && len(setup.ACLs) > 0:
+			s.Notes.Add("", setup.From, "if your tool replaces ACLs, first merge these with those of")
+		}
+	}
+}
+
+// hasOnlyDenials reports whether the logs are at Kafka's default level.
+func (s *suggester) hasOnlyDenials() bool {
+	total := s.traffic.Total()
+	return total.Allowed == 0 && total.Denied > 0
+}
+
+// levelAdvice decides whether the suggestion needs logs at DEBUG.
+func (s *suggester) levelAdvice(setup *aclsource.Setup) levelAdvice {
+	allowedHaveACLs := len(setup.ACLs) > 0 && !setup.AllowEveryone
+	switch {
+	case !s.hasOnlyDenials():
+	case allowedHaveACLs && s.ACLs != nil:
+		return levelNotNeeded
+	case allowedHaveACLs, s.options.IncludeDenied:
+		return levelInBrief
+	}
+	return levelWithCommands
+}
+
+// remarkOnNextRequests names what a denied client will lack next, which the log cannot show yet.
+func (s *suggester) remarkOnNextRequests() {
+	for i := range s.denied {
+		n := &s.denied[i]
+		for _, role := range s.StillDenied(n) {
+			cause := fmt.Sprintf("a %s also needs %s, which acls explain --log proposes", role.Name, role.Operation)
+			s.Notes.Add(n.Principal, n.Type.String()+" "+n.Name, cause)
+		}
+	}
 }
 
 func (s *suggester) selects(principal string) bool {
@@ -167,6 +218,9 @@ func (s *suggester) remarkOnCoverage() {
 			delete(toWarn, u.Principal)
 		}
 	}
+	if s.hasOnlyDenials() { // the remaining notes are about a record of all requests
+		return
+	}
 	if why := s.traffic.MissingController(); why != "" {
 		s.Notes.Add("", "only it shows who creates, alters and deletes topics", why)
 	}
@@ -208,6 +262,9 @@ func (s *suggester) grant(n *Need, q acl.Query) {
 	}
 	s.Index.Add(p.ACL)
 	s.ACLs = append(s.ACLs, p.ACL)
+	if !n.Allowed {
+		s.denied = append(s.denied, *n)
+	}
 	if follows {
 		p.Notes = append(p.Notes, "it lists groups and then describes them, so it needs a wildcard for new ones")
 	}
@@ -231,10 +288,24 @@ func (s *suggester) remarkOnACL(n *Need, p Proposal) {
 	case n.anyTopic && !s.before28:
 		s.Warnings.Add(n.Principal, "", "it started a producer, but the logs have none of its records: add WRITE on its topics")
 	}
-	if p.ACL.Kind == acl.Literal && generatedPart.MatchString(p.ACL.Name) {
-		s.Notes.Add(n.Principal, p.ACL.Name, "these names look generated; if they change, give --prefix TYPE:PREFIX")
+	if p.ACL.Kind == acl.Literal {
+		s.remarkOnName(p.ACL)
 	}
 	if n.Rule == "DefaultAllow" {
 		s.Notes.Add("", "the log shows "+aclsource.AllowEveryoneKey+"=true", "the first ACL on a resource closes it to all other principals")
+	}
+}
+
+// remarkOnName points out a name that looks generated, with the flag that covers its successors.
+func (s *suggester) remarkOnName(b acl.Binding) {
+	prefix, isGenerated := GeneratedPrefix(b.Name)
+	switch {
+	case !isGenerated:
+	case prefix == "":
+		s.Notes.Add(b.Principal, b.Name, "these names look generated; if they change, configure a fixed name or prefix")
+	default:
+		kind := strings.ReplaceAll(strings.ToLower(b.Type.String()), "_", "-")
+		flag := "--prefix " + textfmt.ShellQuote(kind+":"+prefix)
+		s.Notes.Add(b.Principal, flag+" for "+b.Name, "these names look generated; if they change, give a prefix")
 	}
 }

@@ -75,7 +75,8 @@ func TestSuggestFollowsItsOptions(t *testing.T) {
 	checkSuggestion(t, Options{Principals: []string{"User:ann"}}, "", "READ TOPIC:t", "", "Fetch READ Topic:t SuperUser", write+"10.0.0.7 User:bob")
 	checkSuggestion(t, Options{Prefixes: []acl.Pattern{{Type: acl.Group, Name: "app-", Kind: acl.Prefixed}}}, "", "READ GROUP:app-…, READ TOPIC:app-1", "",
 		"JoinGroup READ Group:app-1", "JoinGroup READ Group:app-2", "Fetch READ Topic:app-1")
-	checkSuggestion(t, Options{}, "WRITE Topic:t", "READ TOPIC:t", "merge", idempotent, "Produce WRITE Topic:t", "Fetch READ Topic:t")
+	checkSuggestion(t, Options{}, "WRITE Topic:t", "READ TOPIC:t", "",
+		idempotent, "Produce WRITE Topic:t", "Fetch READ Topic:t")
 }
 
 func TestSuggestNamesWhatItCannotGrant(t *testing.T) {
