@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -47,13 +46,13 @@ func TestLongTheCommandOfExplainMakesAJavaClientWorkInOneRound(t *testing.T) {
 	for _, c := range remedyCases() {
 		users = append(users, c.name)
 	}
-	k := startAuditedKafka(t, &buildEnv{brokerBinary: kit.Binary(t)}, kafkaVersion, users)
+	k := startSecuredKafka(t, users...)
 	for _, c := range remedyCases() {
 		t.Run(c.name, func(t *testing.T) { c.check(t, k) })
 	}
 }
 
-func (c remedyCase) check(t *testing.T, k *auditedKafka) {
+func (c remedyCase) check(t *testing.T, k *securedKafka) {
 	t.Helper()
 	k.resetTopics(t, c.name, 1, c.name)
 	acls := c.acls()
@@ -70,11 +69,8 @@ func (c remedyCase) check(t *testing.T, k *auditedKafka) {
 		return
 	}
 	out, _ := k.env.brokerlab(t, 1, explain...)
-	k.runKafkaACLs(t, c.command(t, out))
-	kit.Eventually(t, "the broker has one more ACL", func() bool {
-		described, err := k.admin.DescribeACLs(t.Context(), everyACL())
-		return err == nil && len(described[0].Described) == len(acls)+1
-	})
+	k.paste(t, c.command(t, out))
+	k.awaitACLs(t, len(acls)+1)
 	if out, err := c.run(t, k); err != nil {
 		t.Errorf("the client after the command = %v, want it to work\n%s", err, out)
 	}
@@ -93,7 +89,7 @@ func (c remedyCase) acls() (rows []string) {
 }
 
 // denials returns the client's lines of the authorizer log at its default level.
-func (c remedyCase) denials(k *auditedKafka) []string {
+func (c remedyCase) denials(k *securedKafka) []string {
 	return slices.DeleteFunc(strings.Split(k.logged(), "\n"), func(line string) bool {
 		return !strings.Contains(line, " INFO Principal = User:"+c.name+" ")
 	})
@@ -117,26 +113,13 @@ func (c remedyCase) command(t *testing.T, explained string) string {
 	return denials[0].Logged.Fix
 }
 
-func (c remedyCase) run(t *testing.T, k *auditedKafka) (string, error) {
+func (c remedyCase) run(t *testing.T, k *securedKafka) (string, error) {
 	t.Helper()
-	own := strings.Fields(strings.ReplaceAll(c.properties, "NAME", c.name) + " bootstrap.servers=" + k.address)
-	properties := k.write(t, "client.properties", append(own, loginSettings("", c.name)...)...)
+	own := strings.Fields(strings.ReplaceAll(c.properties, "NAME", c.name) + " bootstrap.servers=" + k.tlsAddress)
+	properties := k.write(t, "client.properties", append(own, k.login(c.name)...)...)
 	line := kit.NeedKafka(t, kafkaVersion).Command(kit.QuickJVM(), "testdata/remedies/Once.java", properties, c.name)
 	ctx, cancel := context.WithTimeout(t.Context(), kit.Timeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, line[0], line[1:]...).CombinedOutput()
 	return string(out), err
-}
-
-// runKafkaACLs gives a printed command to bash, in which kafka-acls.sh is Kafka's tool with the super user's login.
-func (k *auditedKafka) runKafkaACLs(t *testing.T, command string) {
-	t.Helper()
-	t.Log(command)
-	const prelude = `tool=("$@"); kafka-acls.sh() { "${tool[@]}" "$@"; }; `
-	tool := kit.NeedKafka(t, kafkaVersion).Command(kit.QuickJVM(), "org.apache.kafka.tools.AclCommand", "--command-config", k.dir+"/admin.properties")
-	cmd := exec.CommandContext(t.Context(), "bash", append([]string{"-c", prelude + command, "bash"}, tool...)...)
-	cmd.Env = append(os.Environ(), "BOOTSTRAP="+k.address)
-	if out, err := cmd.CombinedOutput(); err != nil || command == "" {
-		t.Fatalf("the command %q = %v, want it to add an ACL\n%s", command, err, out)
-	}
 }

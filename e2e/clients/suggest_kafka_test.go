@@ -158,17 +158,19 @@ func (k *auditedKafka) writeACLs(t *testing.T, name string, rows []string) strin
 // setACLs replaces all ACLs by rows of a CSV file, and waits until the broker has them.
 func (k *auditedKafka) setACLs(t *testing.T, rows ...string) {
 	t.Helper()
-	count := func(want int) {
-		kit.Eventually(t, fmt.Sprint("the broker has ", want, " ACLs"), func() bool {
-			described, err := k.admin.DescribeACLs(t.Context(), everyACL())
-			return err == nil && len(described[0].Described) == want
-		})
-	}
 	_, err := k.admin.DeleteACLs(t.Context(), everyACL())
 	must(t, err)
-	count(0)
+	k.awaitACLs(t, 0)
 	k.acls(t, append([]string{"import", "--yes", k.writeACLs(t, "acls.csv", rows)}, k.live()...)...)
-	count(len(rows))
+	k.awaitACLs(t, len(rows))
+}
+
+func (k *auditedKafka) awaitACLs(t *testing.T, want int) {
+	t.Helper()
+	kit.Eventually(t, fmt.Sprint("the broker has ", want, " ACLs"), func() bool {
+		described, err := k.admin.DescribeACLs(t.Context(), everyACL())
+		return err == nil && len(described[0].Described) == want
+	})
 }
 
 func everyACL() *kadm.ACLBuilder {
