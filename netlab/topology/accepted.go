@@ -66,8 +66,8 @@ func (r *resolver) checkAcceptedKeys(path string, fileNode FileNode) {
 	}
 }
 
-// renameAdvice says how to edit a group whose listener was under the node's "accepted", and is no longer in its
-// config-file. It returns "" for any other name. current are the node's listeners for clients.
+// renameAdvice says how to edit a group whose listener is no longer in the config-file of a node with "accepted". It
+// returns "" for any other node. current are the node's listeners for clients.
 func (n *Node) renameAdvice(name string, current []Listener) string {
 	if n.ConfigSource == nil || n.ConfigSource.Accepted == nil {
 		return ""
@@ -83,8 +83,12 @@ func (n *Node) renameAdvice(name string, current []Listener) string {
 		added = added[i : i+1]
 	}
 	switch {
-	case !wasThere, len(added) > 1:
-		return ""
+	case !wasThere, len(added) > 1: // a similar name would be a guess
+		var names []string
+		for _, l := range current {
+			names = append(names, l.Name)
+		}
+		return ": change this line to one of " + strings.Join(names, ", ") + ", or delete the group"
 	case len(added) == 0:
 		return ": if it was removed on purpose, delete this group, also from the steps"
 	}

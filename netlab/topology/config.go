@@ -88,7 +88,8 @@ func (r *resolver) readConfigFile(fileNode FileNode, node *Node) error {
 	for _, key := range slices.Sorted(maps.Keys(file.Settings)) {
 		setting := file.Settings[key]
 		_, overridden := fileNode.Config[key]
-		if setting.Unknown == "" || labSupplies(key, setting.Value) { // Unknown is why the file does not reveal the value.
+		hasReplacement := labSupplies(key, setting.Value) || file.WhyDefaulted(key) != ""
+		if setting.Unknown == "" || hasReplacement { // Unknown is why the file does not reveal the value.
 			node.Config[key] = javaprops.Trim(setting.Value)
 			node.ConfigSource.FileValues[key] = node.Config[key]
 			node.ConfigSource.Places[key] = setting.Where
@@ -104,9 +105,6 @@ func (r *resolver) readConfigFile(fileNode FileNode, node *Node) error {
 func labSupplies(key, value string) bool {
 	if key == "listeners" {
 		return serverconfig.WithoutHostPlaceholders(value) != value
-	}
-	if keyclass.Of(key) == keyclass.Tuning {
-		return true // it takes the default
 	}
 	class := keyclass.Of(key).Class()
 	selectsListeners := key == "controller.listener.names"

@@ -36,9 +36,7 @@ func countServices(own *container.Service, services []container.Service) Setting
 		}
 		total += replicas
 		count.FromDotEnv = count.FromDotEnv || s.Replicas.FromDotEnv
-		if s.Replicas.Template != "" {
-			count.Template = container.Placeholder
-		}
+		count.Template = cmp.Or(count.Template, s.Replicas.Template)
 	}
 	count.Value = strconv.Itoa(total)
 	return count

@@ -1,15 +1,34 @@
 package serverconfig
 
-import "github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
+import (
+	"regexp"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
+)
+
+// aboutConnections matches the tuning configs that limit connections, or decide who gets one.
+var aboutConnections = regexp.MustCompile(`(\A|\.)(connections?|ssl|sasl)\.|\Asocket\.request\.max\.bytes\z`)
+
+func hasUsableDefault(key string) bool {
+	return keyclass.Of(key) == keyclass.Tuning && !aboutConnections.MatchString(key)
+}
 
 // WhyDefaulted returns why a lab has Kafka's default in place of the file's value of a key, or "".
 func (f *File) WhyDefaulted(key string) string {
 	unknown := f.Settings[key].Unknown
 	switch {
-	case unknown != "" && keyclass.Of(key) == keyclass.Tuning:
+	case unknown != "" && hasUsableDefault(key):
 		return "the value is not known: " + unknown
 	case f.IsOnlyForKafka3(key):
 		return "Kafka 4 refuses the value"
 	}
 	return ""
+}
+
+// MayBeDefaulted reports whether [File.WhyDefaulted] has a reason here, or would have one in a checkout without .env.
+func (f *File) MayBeDefaulted(key string) bool {
+	needsVariable := strings.Contains(f.Settings[key].Template, container.Placeholder)
+	return f.WhyDefaulted(key) != "" || needsVariable && hasUsableDefault(key)
 }

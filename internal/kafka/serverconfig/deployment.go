@@ -69,7 +69,7 @@ func (f *File) heap() Setting {
 	case r.heapPercent > 0:
 		r.Heap.Source = r.Memory.Source
 		r.Heap.fromDotEnv = r.Memory.fromDotEnv
-		r.Heap.hasVariable = r.Memory.hasVariable
+		r.Heap.template = r.Memory.template
 	}
 	return f.limitSetting(r.Heap, exactSize(r.Heap.Value))
 }
@@ -81,11 +81,7 @@ func (f *File) limitSetting(l Limit, text string) Setting {
 	case l.Value == 0:
 		return Setting{}
 	}
-	s := Setting{Value: text, Where: l.Source, FromDotEnv: l.fromDotEnv}
-	if l.hasVariable {
-		s.Template = container.Placeholder
-	}
-	return s
+	return Setting{Value: text, Where: l.Source, FromDotEnv: l.fromDotEnv, Template: l.template}
 }
 
 // exactSize formats bytes as -Xmx takes them, in the largest unit that loses nothing.

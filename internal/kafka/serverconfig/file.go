@@ -35,7 +35,7 @@ type File struct {
 	brokers, quotas  Setting            // see [File.Deployment]
 	strimziSummary   map[string]Setting // see [File.StrimziSummary]
 	fields           map[string]*Field  // see [File.Fields]
-	refusals         []Refusal
+	refusals, joined []Refusal
 	hasLatestImage   bool // the image is that of the latest Kafka release, by its tag or for lack of one
 }
 
@@ -55,7 +55,7 @@ type Setting struct {
 	Where   string // "file:line"
 	Line    int
 	Unknown string // why the value is not known, or ""
-	// Template is Value with ${...} for each variable that Compose replaces. It is "" if there is none.
+	// Template is Value with its variables not replaced: see [container.Variable].
 	Template string
 	// Spelling is the file's text of a value that Kubernetes or an older Kafka reads as Value, and otherwise "".
 	Spelling string

@@ -36,7 +36,7 @@ func HasJoinedSecret(value string) bool {
 
 var (
 	// continuedProperty matches the start of a continuation line that looks like a property, and captures its key.
-	continuedProperty = regexp.MustCompile(`\n([A-Za-z][\w-]*(?:[._][\w-]+)+)[=: \t]`)
+	continuedProperty = regexp.MustCompile(`\n([A-Za-z][\w.-]*)\n?[=: \t]`)
 	// restOfEntry matches what follows a name in any list: nothing, a listener's address, or its protocol.
 	restOfEntry = regexp.MustCompile(`\A(://|(\s*:\s*(?i:(SASL_)?(SSL|PLAINTEXT)))?\s*([,;]|\z))`)
 	// restOfHost matches what follows a host in a list: a number, a placeholder, or a port and ZooKeeper's path.
@@ -44,8 +44,11 @@ var (
 	// listOfHosts matches the configs whose entries begin with a host.
 	listOfHosts = regexp.MustCompile(`\.per\.ip\.overrides\z|\Azookeeper\.connect\z|bootstrap\.servers\z`)
 	// secretEnding matches a name whose last part is that of a secret, and not of a host.
-	secretEnding = regexp.MustCompile(`(?i)(passw(or)?d|passphrase|secret|credentials?|token|license|key|` +
-		`[._](pin|pwd?|pass|auth|jaas\.config|user\.info))\z`)
+	secretEnding = regexp.MustCompile(`(?i)(passw(or)?d|passphrase|apikey|` +
+		`[._](secret|credentials?|token|license|key|pin|pwd?|jaas\.config|user\.info))\z`)
+	// holdsSubjects matches the configs whose values have the attributes of distinguished names, and attribute their names.
+	holdsSubjects = regexp.MustCompile(`\Asuper\.users\z|\.rules\z`)
+	attribute     = regexp.MustCompile(`\A(?i:oid\.[\d.]+|[\w-]+)\z`)
 )
 
 func isSecretName(key string) bool { return secretAssignment.MatchString(key + "=") }
@@ -59,9 +62,13 @@ func (f *File) CutJoinedSecrets() {
 			s = Setting{Value: value, Where: s.Where, Line: s.Line, Unknown: s.Unknown}
 			f.Settings[key] = s
 			f.warn(s.Where, "%s: %s", key, strayBackslash)
+			f.joined = append(slices.Clip(f.joined), Refusal{Key: key, Where: s.Where, Why: strayBackslash})
 		}
 	}
 }
+
+// Joined returns the values that [File.CutJoinedSecrets] has cut.
+func (f *File) Joined() []Refusal { return f.joined }
 
 // withoutJoinedValue ends the value of a key after the key of the first property in it. A secret's own value stays whole.
 func (s Setting) withoutJoinedValue(key string) string {
@@ -101,14 +108,23 @@ func endOfJoinedKey(key, lines string) int {
 func isProperty(key, before, name, rest string) bool {
 	last, _ := utf8.DecodeLastRuneInString(before)
 	_, isKafkas := kafkaconfig.Resolve(key)
+	hasKnownSyntax := isKafkas || decidesAccess(key) || listOfHosts.MatchString(key)
+	isAssigned := hasKnownSyntax && strings.HasPrefix(strings.TrimSpace(rest), "=")
+	followsEntry := strings.HasSuffix(strings.TrimSpace(before), ";")
 	switch {
+	case holdsSubjects.MatchString(key) && attribute.MatchString(name) && !followsEntry:
+		return isSecretName(name) && !restOfEntry.MatchString(rest)
+	case isAssigned:
+		return true
+	case !strings.ContainsAny(name, "._"):
+		return false
 	case unicode.IsLetter(last), unicode.IsDigit(last): // a value is continued on purpose after a separator or a blank
 		return strings.TrimSpace(rest) != ""
 	case restOfEntry.MatchString(rest):
 		return false
 	case listOfHosts.MatchString(key):
 		return !restOfHost.MatchString(rest) || secretEnding.MatchString(name)
-	case isKafkas, decidesAccess(key):
+	case hasKnownSyntax:
 		return strings.Contains(name, ".") || isSecretName(name)
 	}
 	return IsBrokerKey(key) && isSecretName(name) // a plugin's list may have entries of the form of a property

@@ -44,8 +44,11 @@ func TestAJoinedPropertyIsCutWhateverItsName(t *testing.T) {
 		"max.connections.per.ip.overrides=10.0.0.1:5,", "super.users=User:a;", "advertised.listeners=PLAINTEXT://a:9092, ",
 		"log.dirs=/a,", "log.dirs=", "zookeeper.connect=z:2181,", "max.connections=5",
 	} {
-		for _, rest := range []string{"=MARKER", ":MARKER", " MARKER", " : Bearer MARKER"} {
-			file, err := serverconfig.Parse("f", []byte("node.id=1\n"+line+"\\\n example.header"+rest), serverconfig.Options{})
+		for _, rest := range []string{
+			"a.header=MARKER", "a.header:MARKER", "a.header MARKER", "a.header : Bearer MARKER", "DB_PW=MARKER", "pw = MARKER",
+			"a.header\\\n=MARKER",
+		} {
+			file, err := serverconfig.Parse("f", []byte("node.id=1\n"+line+"\\\n "+rest), serverconfig.Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -78,6 +81,9 @@ func TestAListEntryThatIsNamedLikeASecretIsNotCut(t *testing.T) {
 		"listeners=\\\n SASL_SSL://:9092,\\\n MY_KEY://:9093",
 		"controller.quorum.bootstrap.servers=\\\n a.example.com:9093,\\\n b.example.com:9093",
 		"ssl.cipher.suites=\\\n TLS_AES_128_GCM_SHA256 ,\\\n TLS_AES_256_GCM_SHA384",
+		"super.users=User:CN=admin,\\\n OID.2.5.4.97=abc,\\\n O=x;\\\n User:b",
+		"ssl.principal.mapping.rules=RULE:^CN=(.*),\\\n OU=a$/$1/,\\\n DEFAULT",
+		"max.connections.per.ip.overrides=10.0.0.1:100,\\\n svc.auth:100,\\\n gw.turkey:100",
 		"advertised.listeners=A://a:9092,\\\n TOKEN://b.token.example.com:9093",
 		"super.users=User:a;\\\n User:CN=vault.secret.example.com,OU=a,b.token team",
 		"metric.reporters=a.b.Reporter,\\\n com.example.TokenReporter , \\\n com.example.SecretReporter ",

@@ -14,7 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
-// Refusal is a value that Strimzi's operator or the JVM refuses, so that Kafka never sees it.
+// Refusal is a fault of a file that Kafka's configs do not show.
 type Refusal struct{ Key, Where, Why string }
 
 // Refusals returns the invalid names and hosts of Strimzi's listeners, and the invalid sizes of the heap. A value with a

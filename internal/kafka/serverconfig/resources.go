@@ -31,7 +31,8 @@ type Limit struct {
 	Source string // "file:line", or how Value follows from that line
 	Err    error  // why a stated limit is not known; it matters only to a caller that needs the limit
 
-	fromDotEnv, hasVariable bool
+	fromDotEnv bool
+	template   string // see [Setting.Template]
 }
 
 // ResourcesOf returns the limits that the file of a configuration states.
@@ -56,7 +57,7 @@ func parseLimit(v container.Variable, example string, parse func(string) (int64,
 	n, err := parse(v.Value)
 	switch {
 	case err == nil && n > 0:
-		return Limit{Value: n, Source: place(v), fromDotEnv: v.FromDotEnv, hasVariable: v.Template != ""}
+		return Limit{Value: n, Source: place(v), fromDotEnv: v.FromDotEnv, template: v.Template}
 	case v.Unknown != "":
 		return unknownLimit(v, v.Unknown)
 	}
@@ -120,10 +121,7 @@ func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
 		for option := range strings.FieldsSeq(v.Value) {
 			option = strings.Trim(option, `"'`)
 			if match := maxHeapOption.FindStringSubmatch(option); match != nil {
-				size := v
-				size.Name = "-Xmx"
-				size.Value = match[1]
-				r.Heap = parseLimit(size, "512m", parseJavaSize)
+				r.Heap = parseLimit(heapVariable(v, option, match[1]), "512m", units.RAMInBytes)
 			} else if value, found := strings.CutPrefix(option, "-XX:MaxRAMPercentage="); found {
 				percentage = value
 			} else if !strings.HasPrefix(option, "-XX:InitialRAMPercentage=") { // the largest heap caps that one
@@ -138,6 +136,24 @@ func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
 	for _, option := range unread {
 		r.checkUnread(place(option), option.Value)
 	}
+}
+
+// heapVariable returns the size of an option -Xmx as a variable. The other options of v may have variables of their own.
+func heapVariable(v container.Variable, option, size string) container.Variable {
+	v.Name = "-Xmx"
+	v.Value = size
+	templates := strings.Fields(v.Template)
+	i := slices.IndexFunc(templates, maxHeapOption.MatchString)
+	switch {
+	case v.Template == "", slices.Contains(templates, option):
+		v.Template = ""
+		v.FromDotEnv = false
+	case i >= 0:
+		v.Template = maxHeapOption.FindStringSubmatch(templates[i])[1]
+	default:
+		v.Template = container.Placeholder
+	}
+	return v
 }
 
 func (r *Resources) noteOption(option string) {

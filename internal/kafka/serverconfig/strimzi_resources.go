@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/docker/go-units"
 	"github.com/dustin/go-humanize"
 	"go.yaml.in/yaml/v3"
 
@@ -90,7 +91,7 @@ func (s *strimzi) poolResources(pool, kafka yaml.Node) Resources {
 	}
 	jvm := section("jvmOptions")
 	r := Resources{
-		Heap:   s.limit(jvm, "-Xmx", "512m", parseJavaSize),
+		Heap:   s.limit(jvm, "-Xmx", "512m", units.RAMInBytes),
 		Memory: s.limit(s.get(section("resources"), "limits"), "memory", "768Mi", parseQuantity),
 	}
 	if r.Heap == (Limit{}) {

@@ -106,7 +106,7 @@ func compare(n *topology.Node, record []Entry) (differences Differences, unchang
 
 // successorOf returns the value that accepts a change from an old one. It has the values of .env only if that had them.
 func (e *Entry) successorOf(old string) string {
-	if e.Proposed != Any && strings.Contains(old, container.Placeholder) {
+	if e.Proposed != Any && strings.Contains(old, container.PlaceholderStart) {
 		return e.Proposed
 	}
 	return e.Value

@@ -29,12 +29,24 @@ func Check(lab *topology.Lab) (warnings []string, err error) {
 		warnings = appendNew(warnings, found)
 		if refused != nil {
 			problems = appendNew(problems, strings.Split(refused.Error(), "\n"))
+			problems = appendNew(problems, joinedLines(n))
 		}
 	}
 	if len(problems) > 0 {
 		return warnings, errors.New(strings.Join(problems, "\n"))
 	}
 	return warnings, nil
+}
+
+// joinedLines names the values of a node's config-file that have a stray backslash, which is a likely cause of a refusal.
+func joinedLines(n *topology.Node) []string {
+	var lines []string
+	if file := FileOf(n); file != nil {
+		for _, j := range file.Joined() {
+			lines = append(lines, j.Where+": "+j.Key+": "+j.Why)
+		}
+	}
+	return lines
 }
 
 // CheckNode is [Check] for one node, which may differ from the lab's node of that name.

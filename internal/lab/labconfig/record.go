@@ -55,7 +55,7 @@ func Record(n *topology.Node) []Entry {
 	unchecked := uncheckedOnBrokerlab(n)
 	for key, s := range file.Settings {
 		isInAllVersions := formOf(key) != unlisted || unchecked[key] || isUnderAccepted(n, key)
-		isInSecondVersion := dataKey.MatchString(key) || file.WhyDefaulted(key) != ""
+		isInSecondVersion := dataKey.MatchString(key) || file.MayBeDefaulted(key)
 		if isInAllVersions || isInSecondVersion && !isFirstVersion {
 			addSetting(key, s)
 		}

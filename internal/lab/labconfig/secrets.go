@@ -11,72 +11,55 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// WithoutSecrets returns a copy of a lab that has [configset.Hidden] for each secret, and whether it had one. The text of a
-// config that no broker knows is hidden too, because a plugin's secret can have any name.
+// WithoutSecrets returns a copy of a lab that has [configset.Hidden] for each secret. No rule recognizes every secret in
+// free text, so it also hides the text of plugins' configs, of variables and of a program's arguments. hasSecrets is set
+// if a password is stated, a config is hidden, or a variable or an argument looks like a secret.
 func WithoutSecrets(written *topology.Lab) (lab *topology.Lab, hasSecrets bool) {
-	h := &hider{}
+	hide := func(value string, isSecret bool) string {
+		hasSecrets = hasSecrets || isSecret && value != ""
+		if value == "" || !isSecret && isNumberOrSwitch(value) {
+			return value
+		}
+		return configset.Hidden
+	}
 	lab = new(*written)
 	lab.Users = slices.Clone(lab.Users)
 	for i := range lab.Users {
 		if u := &lab.Users[i]; lab.StatedPasswords[u.Name] {
-			u.Password = h.hide(u.Password)
+			u.Password = hide(u.Password, true)
 		}
 	}
 	lab.Nodes = slices.Clone(lab.Nodes)
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
-		n.Env = h.hideValues(n.Env)
-		n.Config = h.hideValues(n.Config)
+		n.Config = maps.Clone(n.Config)
 		for key, value := range n.Config {
-			if !isReadableConfig(key, value) {
-				n.Config[key] = configset.Hidden
+			if mayHoldSecret(key, value) || isPluginText(key, value) {
+				n.Config[key] = hide(value, true)
 			}
 		}
+		n.Env = maps.Clone(n.Env)
+		for name, value := range n.Env {
+			n.Env[name] = hide(value, mayHoldSecret(name, value))
+		}
+		words := n.Cmd
+		n.Cmd = slices.Clone(words)
+		for k := 1; k < len(words); k++ {
+			n.Cmd[k] = hide(words[k], mayHoldSecret(words[k-1], words[k]))
+		}
 	}
-	for i := range lab.Nodes {
-		lab.Nodes[i].Cmd = h.hideWords(lab.Nodes[i].Cmd)
-	}
-	return lab, len(h.secrets) > 0
+	return lab, hasSecrets
 }
 
-func isReadableConfig(key, value string) bool {
+// isPluginText reports whether a config has text that only a plugin or an identity provider gives a meaning.
+func isPluginText(key, value string) bool {
+	if isNumberOrSwitch(value) {
+		return false
+	}
+	if _, isKafkas := kafkaconfig.Resolve(key); isKafkas {
+		return formOf(key) == textAsPresent
+	}
 	_, name, _ := kafkaconfig.SplitListener(key)
-	return value == "" || isNumberOrSwitch(value) || serverconfig.IsBrokerKey(name)
-}
-
-// hider collects the secrets that it hides.
-type hider struct{ secrets []string }
-
-func (h *hider) hide(secret string) string {
-	if secret == "" {
-		return ""
-	}
-	h.secrets = append(h.secrets, secret)
-	return configset.Hidden
-}
-
-func (h *hider) hideValues(values map[string]string) map[string]string {
-	values = maps.Clone(values)
-	for key, value := range values {
-		if mayHoldSecret(key, value) {
-			values[key] = h.hide(value)
-		}
-	}
-	return values
-}
-
-// hideWords hides each word of a command that looks like a secret, follows an option named like one, or has a known one.
-func (h *hider) hideWords(words []string) []string {
-	shown := slices.Clone(words)
-	for i, word := range words {
-		option := ""
-		if i > 0 && strings.HasPrefix(words[i-1], "-") {
-			option = words[i-1]
-		}
-		hasKnown := slices.ContainsFunc(h.secrets, func(secret string) bool { return strings.Contains(word, secret) })
-		if hasKnown || mayHoldSecret(option, word) {
-			shown[i] = h.hide(word)
-		}
-	}
-	return shown
+	isOfMechanism := strings.HasPrefix(name, "plain.") || strings.HasPrefix(name, "scram-sha-")
+	return isOfMechanism || !serverconfig.IsBrokerKey(name)
 }

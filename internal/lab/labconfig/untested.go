@@ -73,8 +73,9 @@ func (u *Untested) addRecord(n *topology.Node) (isRecorded func(key string) bool
 	if sourceOf(n).Accepted == nil {
 		return func(string) bool { return false }
 	}
-	if accepted := sourceOf(n).Accepted; accepted.Version == 1 {
-		u.firstVersionAt = cmp.Or(u.firstVersionAt, fileAndLine(accepted.At))
+	isFirstVersion := sourceOf(n).Accepted.Version == 1
+	if isFirstVersion {
+		u.firstVersionAt = cmp.Or(u.firstVersionAt, fileAndLine(sourceOf(n).Accepted.At))
 	}
 	record := Record(n)
 	differences, unchanged := compare(n, record)
@@ -85,6 +86,9 @@ func (u *Untested) addRecord(n *topology.Node) (isRecorded func(key string) bool
 		u.Accepted = appendNew(u.Accepted, []FileKey{{Key: e.Key, Place: e.Place}})
 	}
 	return func(key string) bool {
+		if isFirstVersion && FileOf(n).WhyDefaulted(key) != "" { // its "any" was written for a value that the lab applied
+			return false
+		}
 		_, isOverridden := sourceOf(n).Overrides[key]
 		hasEntry := slices.ContainsFunc(record, func(e Entry) bool { return e.Key == key })
 		return !isOverridden && (hasEntry || formOf(key) != unlisted)

@@ -31,10 +31,11 @@ func TestValidateWarnsOfSecretsInItsJSONAndCanHideThem(t *testing.T) {
 	const broker = "nodes: {b: {kind: broker, config: {max.connections: 12345, %s}}}\n"
 	for _, text := range []string{
 		fmt.Sprintf(broker, "ssl.keystore.password: MARKER"),
-		fmt.Sprintf(broker, "example.api.token: MARKER, example.header: Bearer MARKER"),
+		fmt.Sprintf(broker, "example.header: Bearer MARKER"),
+		fmt.Sprintf(broker, "listener.name.sasl_ssl.plain.db.pass: MARKER"),
 		fmt.Sprintf(broker, "broker.rack: a") + "users: {alice: {password: MARKER}}",
-		strings.Replace(fmt.Sprintf(broker, "broker.rack: a"), "{b:", "{x: {kind: exec, cmd: [x, --password, MARKER]}, b:", 1),
-		strings.Replace(fmt.Sprintf(broker, "broker.rack: a"), "{b:", "{x: {kind: exec, cmd: x, env: {DB_SECRET: MARKER}}, b:", 1),
+		strings.Replace(fmt.Sprintf(broker, "broker.rack: a"), "{b:", "{x: {kind: exec, cmd: [x, --password, MARKER, -H, Bearer MARKER]}, b:", 1),
+		strings.Replace(fmt.Sprintf(broker, "broker.rack: a"), "{b:", "{x: {kind: exec, cmd: x, env: {DB_SECRET: MARKER, H: Bearer MARKER}}, b:", 1),
 	} {
 		file, _ := writeLabFile(t, text)
 		if out, errs := validate(file); !strings.Contains(out, "MARKER") || !strings.Contains(errs, "--hide-secrets") {

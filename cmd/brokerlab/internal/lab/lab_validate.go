@@ -53,7 +53,7 @@ Exit status: 0 if all files are valid, 2 if one is not.`,
 		},
 	}
 	c.Flags().StringArrayVar(&o.vars, "var", nil, "set a variable of the files, as `NAME=VALUE`; repeat a name to check each of its values")
-	c.Flags().BoolVar(&o.hideSecrets, "hide-secrets", false, "with --format json: print [hidden] in place of passwords and other secrets")
+	c.Flags().BoolVar(&o.hideSecrets, "hide-secrets", false, "with --format json: print [hidden] in place of secrets, and of free text that could be one")
 	cli.AddFormat(c, &o.format)
 	return c
 }
@@ -132,7 +132,7 @@ func (o *validateOptions) guardSecrets(env cli.Env, files []validatedFile) {
 		if o.hideSecrets {
 			file.Lab.Lab = hidden
 		} else if hasSecrets {
-			printWarnings(env, []string{file.title + ": the JSON has passwords or other secrets: add --hide-secrets to leave them out"})
+			printWarnings(env, []string{file.title + ": the JSON has values that look like secrets: add --hide-secrets to leave them out"})
 		}
 	}
 }

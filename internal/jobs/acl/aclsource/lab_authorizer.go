@@ -23,7 +23,8 @@ func CheckLab(lab *topology.Lab) error {
 	if acls[0].Line > 0 {
 		place = fmt.Sprintf("%s:%d", place, acls[0].Line)
 	}
-	return fmt.Errorf("%s: the lab has ACLs, but no authorizer on %s: add %s: %s to the brokers' config",
+	return fmt.Errorf("%s: the lab has ACLs, but no authorizer on %s: add %s: %s to the brokers' config, "+
+		"or delete the ACLs if the real brokers have no authorizer",
 		place, strings.Join(lacking, ", "), authorizerKey, standardAuthorizer)
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -78,8 +79,8 @@ func findIdleOf(lab *topology.Lab, n *topology.Node) Idle {
 		}
 	}
 	if len(set.applications) > 0 {
-		set.fitTo(lab, n)
-		idle.Groups = set.Text("connect to "+strings.Join(set.Listeners(), ", "), lab.Users)
+		comments := set.fitTo(lab, n)
+		idle.Groups = comments + set.Text("connect to "+strings.Join(set.Listeners(), ", "), lab.Users)
 	}
 	return idle
 }
@@ -120,10 +121,13 @@ func namesIn(lab *topology.Lab) []string {
 }
 
 // fitTo adapts the applications to a gate that may have further subnets and brokers. It hides a password of the node's
-// overrides, because the text is printed.
-func (s *Set) fitTo(lab *topology.Lab, n *topology.Node) {
+// overrides, because the text is printed. It returns comment lines with what the user must add.
+func (s *Set) fitTo(lab *topology.Lab, n *topology.Node) (comments string) {
 	hasOtherFile := func(broker string) bool { return !haveSameFile(n, lab.NodeNamed(broker)) }
 	for _, a := range s.applications {
+		if a.from != "" && !hasRange(lab, a.from) {
+			comments += fmt.Sprintf("# Add %q to the cidr of a subnet, as in cidr: %s\n", a.from, s.Subnet())
+		}
 		if len(lab.Subnets) > 1 {
 			a.from = cmp.Or(a.from, lab.Subnets[0].Name)
 		}
@@ -132,8 +136,16 @@ func (s *Set) fitTo(lab *topology.Lab, n *topology.Node) {
 		}
 		if a.user.Password != "" {
 			a.user.Password = configset.Hidden
+			comments += fmt.Sprintf("# Replace %s with the password of %s in the node's config.\n", configset.Hidden, a.user.Name)
 		}
 	}
+	return comments
+}
+
+func hasRange(lab *topology.Lab, cidr string) bool {
+	return slices.ContainsFunc(lab.Subnets, func(s topology.Subnet) bool {
+		return slices.Contains(s.Prefixes, netip.MustParsePrefix(cidr)) // it is one of this package's constants
+	})
 }
 
 // Lines describes what is not checked.

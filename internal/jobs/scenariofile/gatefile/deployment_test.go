@@ -108,6 +108,8 @@ func TestValuesThatTheirReleaseRefusesStopAGate(t *testing.T) {
 		resource + `    config: {message.max.bytes: "5.24288e+06"}`,
 		resource + `    config: {auto.create.topics.enable: "no"}`,
 		withZooKeeper + "      KAFKA_MAX_CONNECTIONS: ${LIMIT}\n",
+		withZooKeeper + "      KAFKA_CONNECTIONS_MAX_REAUTH_MS: ${MS}\n",
+		withZooKeeper + "      KAFKA_SSL_ENABLED_PROTOCOLS: ${VERSIONS}\n",
 		withZooKeeper + "      KAFKA_SUPER_USERS: ${USERS}\n",
 		composeOf("4.2.0", "listeners=INTERNAL://:9092,CONTROLLER://:9093,CLIENTS://:9094,"),
 		composeOf("4.0.0", "log.segment.bytes=102400"),

@@ -21,7 +21,7 @@ func releasedGate(t *testing.T, format string) (g *gate, config string) {
 		g.write(name, string(content))
 		return content
 	}
-	g.write(".env", "PORT=9094\n")
+	g.write(".env", "PORT=9094\nCODEC=lz4\n")
 	g.Gate = &gatefile.Gate{Text: read("gate.yaml")}
 	return g, string(read("config"))
 }
@@ -53,6 +53,7 @@ func TestAReleasedGateStillStopsItsChanges(t *testing.T) {
 		{"compose", "HOURS: 168", "HOURS: ${HOURS}"},
 		{"compose", "${LIMIT:-500}", "${LIMIT:-50}"},
 		{"compose", "${RACK_HOST}", "${RACK_HOST:-localhost}"},
+		{"compose", "${CODEC}", "${CODEK}"},
 		{"compose", "OUT:PLAINTEXT", "OUT:SSL"},
 		{"strimzi", "nodePort: 32100", "nodePort: 32101"},
 		{"strimzi", "advertisedHost: k.invalid", "advertisedHost: localhost"},

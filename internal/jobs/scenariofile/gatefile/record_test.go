@@ -111,8 +111,9 @@ func TestAnyAcceptsEveryValueButNotARemoval(t *testing.T) {
 func TestTheTextAroundAVariableOfDotEnvIsCompared(t *testing.T) {
 	t.Parallel()
 	g := &gate{t: t, dir: t.TempDir()}
-	g.write(".env", "HOST=MARKER\nPORT=9094\nHEAP=1g\n")
-	properties := edited(healthy, "advertised.listeners=INTERNAL://$HOST:9092,CLIENTS://k:${PORT:-9094}\nheap.opts=-Xmx${HEAP:-2g}")
+	g.write(".env", "HOST=MARKER\nPORT=9094\nHEAP=1g\nBYTES=5000\n")
+	properties := edited(healthy, "advertised.listeners=INTERNAL://$HOST:9092,CLIENTS://k:${PORT:-9094}",
+		"heap.opts=-Xms${LOW:-1m} -Xmx${HEAP:-2g}\nmessage.max.bytes=${BYTES}")
 	compose := "services:\n" + service("kafka1", properties, `ports: ["${PORT}:9094"]`)
 	g.init(compose)
 	if strings.Contains(g.record(), "MARKER") || len(g.Notes) != 1 {
@@ -124,9 +125,14 @@ func TestTheTextAroundAVariableOfDotEnvIsCompared(t *testing.T) {
 	}
 	g.write("config", strings.Replace(compose, "//k:", "//localhost:", 1))
 	g.expectDifferences("advertised.listeners changed " +
-		"INTERNAL://${...}:9092,CLIENTS://k:${...}>INTERNAL://${...}:9092,CLIENTS://localhost:${...}")
+		"INTERNAL://${...}:9092,CLIENTS://k:${...:-9094}>INTERNAL://${...}:9092,CLIENTS://localhost:${...:-9094}")
 	g.write("config", strings.Replace(compose, `"${PORT}:`, `"19094:`, 1))
 	g.expectDifferences("service.ports changed ${...}:9094>19094:9094")
+	g.write("config", strings.Replace(compose, `$HOST`, `${HOST:-localhost}`, 1))
+	g.expectDifferences("advertised.listeners changed " +
+		"INTERNAL://${...}:9092,CLIENTS://k:${...:-9094}>INTERNAL://${...:-localhost}:9092,CLIENTS://k:${...:-9094}")
+	g.write("config", strings.Replace(compose, `${HEAP:-2g}`, `64m`, 1))
+	g.expectDifferences("heap changed ${...:-2g}>64m")
 
 	g.write("config", compose)
 	g.replace(`"${...}:9094"`, `"1:9094"`)
@@ -163,6 +169,14 @@ func TestAValueThatIsContinuedOnPurposeStaysWhole(t *testing.T) {
 	g := newGate(t, "max.connections.per.ip.overrides=\\\n  a.invalid:5,\\\n  token.invalid:6\\\n  ,c.invalid:7\n")
 	if want := "a.invalid:5,token.invalid:6,c.invalid:7"; len(g.Warnings) > 0 || !strings.Contains(g.record(), want) {
 		t.Errorf("warnings = %q, want none, and %s in:\n%s", g.Warnings, want, g.record())
+	}
+}
+
+func TestAValueThatWasCutAtAStrayBackslashStaysUnchecked(t *testing.T) {
+	t.Parallel()
+	p := newGate(t, healthy+"log.dirs=/a,\\\nDB_PW=MARKER\n").plan()
+	if len(p.Mistakes) != 1 || p.Mistakes[0].Key != "log.dirs" || len(p.Unapplied) != 1 {
+		t.Errorf("mistakes = %v, unchecked = %q, want log.dirs", p.Mistakes, p.Unapplied)
 	}
 }
 

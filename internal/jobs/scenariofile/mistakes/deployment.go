@@ -4,6 +4,11 @@ import "slices"
 
 // checkDeployment finds what an operator, a JVM or an image's release of Kafka refuses. No target of a lab shows that.
 func (c *checker) checkDeployment() {
+	for _, j := range c.file.Joined() { // the rest of such a value is not compared
+		if !c.isFirstVersion() && c.isFromFile(j.Key) {
+			c.add(Mistake{Key: j.Key, Place: j.Where, Text: j.Why})
+		}
+	}
 	if !c.file.IsComplete() {
 		return
 	}
@@ -13,16 +18,19 @@ func (c *checker) checkDeployment() {
 	c.checkMissingRoles()
 }
 
+// isFirstVersion reports whether the node is a gate of the first version, which must keep its result for a file that works.
+func (c *checker) isFirstVersion() bool {
+	accepted := c.node.ConfigSource.Accepted
+	return accepted != nil && accepted.Version == 1
+}
+
 // checkMissingRoles finds a container of Kafka 4 that is not configured for KRaft.
 func (c *checker) checkMissingRoles() {
 	hasRoles := c.settings[rolesKey].Value != "" || c.isUnknown[rolesKey]
 	if hasRoles {
 		return
 	}
-	// A gate of the first version must keep its result, and its image without a tag may have been pulled long ago.
-	accepted := c.node.ConfigSource.Accepted
-	isFirstVersion := accepted != nil && accepted.Version == 1
-	isLatest := c.file.HasLatestImage() && !isFirstVersion
+	isLatest := c.file.HasLatestImage() && !c.isFirstVersion() // the image may have been pulled long ago
 	why := "the image has Kafka " + c.file.Release.Version
 	if isLatest {
 		why = "the image has no version, so it is the latest Kafka"

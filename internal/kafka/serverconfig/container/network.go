@@ -34,7 +34,7 @@ func (p *project) addNetwork(s *Service, fields any) {
 	}
 }
 
-// listText returns a scalar, or the items of a list with commas between them.
+// listText returns a scalar, or the sorted items of a list with commas between them.
 func listText(value any) string {
 	items, isList := value.([]any)
 	if !isList && value != nil {
@@ -44,6 +44,7 @@ func listText(value any) string {
 	for _, item := range items {
 		texts = append(texts, fmt.Sprint(item))
 	}
+	slices.Sort(texts)
 	return strings.Join(texts, ",")
 }
 

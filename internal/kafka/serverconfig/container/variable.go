@@ -24,7 +24,8 @@ type Variable struct {
 	Assumed string // a variable whose default was used, although it may be set where the container starts
 
 	FromDotEnv bool // the value, or a part of it, is from a Compose project's .env
-	// Template is Value with a [Placeholder] for each variable that was replaced. It is "" if there is none.
+	// Template is Value with its variables not replaced, and without their names, as in ${...} or ${...:-default}. It is
+	// "" if there is no variable.
 	Template string
 }
 
@@ -32,7 +33,10 @@ type Variable struct {
 type Lookup func(name string) (value string, set bool)
 
 // Placeholder stands for a value, or a part of one, that is not known.
-const Placeholder = "${...}"
+const Placeholder = PlaceholderStart + "}"
+
+// PlaceholderStart also begins a variable with a default in [Variable.Template].
+const PlaceholderStart = "${..."
 
 const (
 	maxReferences = 100      // of the form ${…}, in one value
@@ -63,8 +67,21 @@ func (s scope) get(name string) (Variable, bool) {
 var (
 	reference    = regexp.MustCompile(`\$\$|\$\{(\w+)(?:\}|:?\?)|\$(\w+)`) // without a default
 	anyReference = regexp.MustCompile(`\$\$|\$\{?(\w+)`)
-	provider     = regexp.MustCompile(`\$\$|\$\{[\w.-]+:[^-+?]`)
+	// namedReference matches a reference up to its default or, if it has none, the whole.
+	namedReference = regexp.MustCompile(`\$\$|\$\{\w+(:?\?[^}]*)?|\$[A-Za-z_]\w*`)
+	provider       = regexp.MustCompile(`\$\$|\$\{[\w.-]+:[^-+?]`)
 )
+
+// withoutName returns the escaped text that stands for a [namedReference] in a template.
+func withoutName(reference string) string {
+	switch {
+	case reference == "$$":
+		return reference
+	case strings.HasPrefix(reference, "${"):
+		return "$" + PlaceholderStart
+	}
+	return "$" + Placeholder
+}
 
 // expand sets the value of v to text, in which evaluate replaces variables. A config provider's ${env:NAME} stays.
 func (s scope) expand(v Variable, text string, evaluate func(string, template.Mapping) (string, error)) Variable {
@@ -98,7 +115,8 @@ func (s scope) expand(v Variable, text string, evaluate func(string, template.Ma
 		value, err = evaluate(text, lookup)
 	}
 	if hasVariables && err == nil {
-		v.Template, _ = evaluate(text, func(string) (string, bool) { return Placeholder, true }) // the text is valid
+		unnamed := namedReference.ReplaceAllStringFunc(text, withoutName)
+		v.Template, _ = evaluate(unnamed, func(string) (string, bool) { return Placeholder, true }) // the text is valid
 	}
 	if v.Value = value; err != nil {
 		v.Value, v.Unknown = Placeholder, "Compose refuses a ${…} in it (write a literal $ as $$)"

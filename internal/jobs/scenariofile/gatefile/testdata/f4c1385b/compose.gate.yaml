@@ -9,6 +9,7 @@ nodes:
       advertised.host.name: "${...}"
       advertised.listeners: any
       brokers: 1
+      compression.type: any
       heap: "1g"
       listener.security.protocol.map: "IN:PLAINTEXT,OUT:PLAINTEXT"
       listeners: "IN://:9092,OUT://:9094"
