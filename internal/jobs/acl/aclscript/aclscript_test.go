@@ -280,7 +280,6 @@ func TestOptionalCredentialsChangeNoACL(t *testing.T) {
 		"GRANT t " + credentials,
 		"set -u; GRANT t " + credentials,
 		"C=admin.properties; GRANT t " + credentials,
-		`GRANT t ${C:+--command-config "$C"}`,
 	} {
 		wantTopics(t, text, aclscript.Options{}, "t")
 	}
@@ -290,6 +289,10 @@ func TestOptionalCredentialsChangeNoACL(t *testing.T) {
 		"IFS=-; GRANT t " + credentials,
 		`GRANT t ${C:+--command-config="$C" --topic u}`,
 		`GRANT t ${C:+--topic="$C"}`,
+		`GRANT t ${C:+--command-config "$C"}`,
+		`D=guest; GRANT t ${C:+--command-config="$D"}`,
+		"C=$OTHER; GRANT t " + credentials,
+		"C=$DIR/guest.properties; GRANT t " + credentials,
 	} {
 		wantRefusal(t, text, aclscript.Options{}, "is not known")
 	}

@@ -9,16 +9,18 @@ import (
 )
 
 // An expansion such as ${CONFIG:+--command-config="$CONFIG"} is unknown, but it changes no ACL: it is that option or
-// nothing. The commands that brokerlab prints have this form.
+// nothing. The commands that brokerlab prints have this form. It is read only if the script leaves the variable alone,
+// because a comparison of logins would not see the script's value.
 var (
-	optionalCredentials      = regexp.MustCompile(`^\$\{\w+:?\+--command-config[= ]"(\$\w+)"\}$`)
+	optionalCredentials      = regexp.MustCompile(`^\$\{\w+:?\+--command-config="(\$\w+)"\}$`)
 	shownOptionalCredentials = regexp.MustCompile(`^\(--command-config (\$\w+), or nothing\)$`)
 )
 
 // describeOptionalCredentials returns the description of such an expansion, or "" for any other.
-func describeOptionalCredentials(p *syntax.ParamExp) string {
+func (s *shell) describeOptionalCredentials(p *syntax.ParamExp) string {
 	match := optionalCredentials.FindStringSubmatch(written(p))
-	if match == nil {
+	name := p.Param.Value
+	if len(match) == 0 || match[1] != "$"+name || !s.isUntouched(name) {
 		return ""
 	}
 	return "(--command-config " + match[1] + ", or nothing)"

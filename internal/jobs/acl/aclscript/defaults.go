@@ -48,7 +48,7 @@ func (s *shell) conditionalParameter(p *syntax.ParamExp, value word, hasValue tr
 		s.skipExpression(p)
 		shown := describe(p)
 		if q == unquoted && ifs == defaultIFS {
-			shown = cmp.Or(describeOptionalCredentials(p), shown)
+			shown = cmp.Or(s.describeOptionalCredentials(p), shown)
 		}
 		return expanded(q, word{text: Unknown(shown), spreads: hasList})
 	}
