@@ -83,7 +83,7 @@ func clientLocation(st *netlab.Status, n *netlab.NodeStatus) string {
 func (e clientExample) commands() []string {
 	properties := e.files[0]
 	prefix := cli.Sudo() + e.prefix
-	kcat := prefix + "kcat -F " + strings.TrimSuffix(properties, ".properties") + ".kcat"
+	kcat := prefix + kcatWith(properties)
 	producer := toolcommand.Command{
 		Tool: toolcommand.ConsoleProducer, Servers: strings.Join(e.servers, ","), Config: properties,
 		Arguments: []string{"--topic " + exampleTopic},
@@ -93,6 +93,19 @@ func (e clientExample) commands() []string {
 		kcat + " -C -t " + exampleTopic + " -o beginning -e",
 		"echo hello | " + prefix + producer.Line(),
 	}
+}
+
+// kcatWith returns the start of a kcat command for the user and listener of a client properties file.
+func kcatWith(properties string) string {
+	return "kcat -F " + strings.TrimSuffix(properties, ".properties") + ".kcat"
+}
+
+// listingCommand returns the kcat command that lists a listener's metadata.
+func listingCommand(l netlab.ListenerStatus) string {
+	if l.Protocol == "PLAINTEXT" || len(l.Properties) == 0 {
+		return "kcat -L -b " + l.Advertised
+	}
+	return kcatWith(l.Properties[0]) + " -L"
 }
 
 // lastExample returns the last example that runs on the host, or the last that runs inside the lab. The result is empty

@@ -163,7 +163,7 @@ func printUp(w io.Writer, lab *netlab.Lab, st *netlab.Status) error {
 		command := "ip addr"
 		for i := range st.Nodes {
 			if l := st.Nodes[i].Listeners; len(l) > 0 {
-				command = "kcat -L -b " + l[0].Advertised
+				command = listingCommand(l[0])
 				break
 			}
 		}
