@@ -13,16 +13,23 @@ type KafkaUser struct {
 	Name string `json:"name"`
 	File string `json:"file"`
 	Line int    `json:"line"`
+	// Others has the "file:line" of further definitions, which may be for other clusters.
+	Others []string `json:"others,omitempty"`
 
 	HasAuthorization bool `json:"-"` // it has the field spec.authorization
 }
 
-// ByPrincipal returns the users that [Export] would write. Of several definitions, it returns the first.
+// ByPrincipal returns the first definition of each user.
 func (k *KafkaUsers) ByPrincipal() map[string]KafkaUser {
 	users := map[string]KafkaUser{}
-	written, _ := k.splitForeign()
-	for _, u := range slices.Backward(written) {
-		users[u.principal] = KafkaUser{u.name, u.location.file, u.location.line, u.hasAuthorization}
+	for _, u := range k.users {
+		user, isDefined := users[u.principal]
+		if isDefined {
+			user.Others = append(user.Others, u.location.String())
+		} else {
+			user = KafkaUser{Name: u.name, File: u.location.file, Line: u.location.line, HasAuthorization: u.hasAuthorization}
+		}
+		users[u.principal] = user
 	}
 	return users
 }
@@ -31,23 +38,21 @@ func (k *KafkaUsers) ByPrincipal() map[string]KafkaUser {
 // [Export]. An applied KafkaUser replaces the one with its name, so users and existing ACLs are selected by that name:
 // Export then refuses a name that belongs to another principal.
 //
-// It is an error if such a name is only that of users in other clusters or namespaces.
+// It is an error if such a name is also that of a user who may be in another cluster or namespace.
 func (k *KafkaUsers) Gaining(existing, added []acl.Binding) (KafkaUsers, []acl.Binding, error) {
 	gains := map[string]bool{}
 	for _, b := range added {
 		gains[kafkaUserName(b.Principal)] = true
 	}
 	var gaining KafkaUsers
-	isFound := map[string]bool{}
 	written, foreign := k.splitForeign()
 	for _, u := range written {
 		if gains[u.name] {
 			gaining.users = append(gaining.users, u)
-			isFound[u.name] = true
 		}
 	}
 	for _, u := range foreign {
-		if gains[u.name] && !isFound[u.name] {
+		if gains[u.name] {
 			return KafkaUsers{}, nil, fmt.Errorf("%s: the KafkaUser %q may belong to another Kafka cluster, "+
 				"because the input has several clusters or namespaces. %s",
 				u.location, shorten(u.name), adviceSelectCluster)

@@ -32,6 +32,9 @@ func printRemedies(w wrapped, indent string, l *aclexplain.Logged) {
 		if !user.HasAuthorization {
 			text += ", and set spec.authorization.type to simple"
 		}
+		if len(user.Others) > 0 {
+			text += ". It is also defined in " + strings.Join(user.Others, ", ") + ": edit the one that this cluster applies"
+		}
 		w.line(indent+"remedy: ", textfmt.Printable(text))
 	}
 	text := strings.Join(remedyLines(l), "\n")
@@ -47,6 +50,8 @@ func remedyLines(l *aclexplain.Logged) (lines []string) {
 		lines = append(lines, "# Add only the entry that fits the client's role.")
 	case hasRoles:
 		lines = append(lines, "# Run only the command that fits the client's role.")
+	case l.PrefixFix != nil:
+		lines = append(lines, "# Use only one of these two.")
 	}
 	first := aclexplain.RoleFix{Role: l.Role, Remedy: l.Remedy}
 	for _, r := range slices.Concat([]aclexplain.RoleFix{first}, l.RoleFixes) {
@@ -58,7 +63,7 @@ func remedyLines(l *aclexplain.Logged) (lines []string) {
 		}
 		lines = append(lines, remedyText(r.Remedy))
 		if p := l.PrefixFix; p != nil && p.Role == r.Role {
-			comment := fmt.Sprintf("# Or, for all groups that begin with %q:", p.Prefix)
+			comment := fmt.Sprintf("# Or, for all groups that begin with %q, also those of other applications:", p.Prefix)
 			lines = append(lines, comment, remedyText(p.Remedy))
 		}
 	}

@@ -162,7 +162,7 @@ func (o *suggestOptions) printACLs(
 	acls := s.ACLs
 	var users aclfile.KafkaUsers
 	if to == aclfile.Strimzi {
-		if users, acls, err = setup.KafkaUsers.Gaining(setup.ACLs, s.ACLs); err != nil {
+		if users, acls, err = s.WholeUsers(setup); err != nil {
 			return err
 		}
 	}

@@ -119,7 +119,7 @@ func TestTheEntryOfExplainEndsTheDenialOfAKafkaUser(t *testing.T) {
 	} {
 		log := fileOfLines(t, "a.log", denialLogLine("INFO", "User:CN=shop", denied[0], denied[1], denied[2]))
 		got := explainDenial(t, users, log).Logged
-		if want := (aclfile.KafkaUser{Name: "shop", File: users, Line: 11}); got.KafkaUser != want {
+		if want := (aclfile.KafkaUser{Name: "shop", File: users, Line: 11}); !reflect.DeepEqual(got.KafkaUser, want) {
 			t.Errorf("kafkaUser for %s = %+v, want %+v", denied, got.KafkaUser, want)
 		}
 		_, text, _ := runBrokerlab(t, "acls", "explain", users, "--log", log)
@@ -162,5 +162,45 @@ func TestANameWithoutATypeGetsThePrincipalOfItsKafkaUser(t *testing.T) {
 		"suggest " + users + " --log " + logOfDeniedConsumer(t, "User:CN=shop"),
 	} {
 		checkACLCommand(t, line, 2, "User:CN=shop", "!User:shop")
+	}
+}
+
+func TestARemedyDoesNotGoToTheKafkaUserOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	withoutACLs, _, _ := strings.Cut(kafkaUserWith("shop"), "  authorization:")
+	production := fileOfLines(t, "production.yaml", withoutACLs)
+	staging := fileOfLines(t, "staging.yaml", strings.NewReplacer("apps", "staging", "main", "stage").Replace(kafkaUserWith("shop")))
+	log := logOfDeniedConsumer(t, "User:CN=shop")
+	code, out, errs := runBrokerlab(t, "acls", "suggest", production, staging, "--log", log, "--include-denied", "--to", "strimzi")
+	if code == 0 || out != "" {
+		t.Errorf("suggest = status %d, want a refusal\n%s%s", code, out, errs)
+	}
+	_, out, _ = runBrokerlab(t, "acls", "explain", production, staging, "--log", log, "--format", "json")
+	if !strings.Contains(out, `"file": "`+production) || !strings.Contains(out, `"`+staging+`:1"`) {
+		t.Errorf("explain = %s, want both files of the KafkaUser", out)
+	}
+}
+
+func TestSuggestWarnsOfTheACLsThatOtherFilesGiveAKafkaUser(t *testing.T) {
+	t.Parallel()
+	user := fileOfLines(t, "user.yaml", kafkaUserWith("shop"))
+	old := fileOfLines(t, "old.sh", "kafka-acls.sh --bootstrap-server b:9092 --add --allow-principal User:CN=shop --operation All --cluster")
+	log := logOfDeniedConsumer(t, "User:CN=shop")
+	code, _, errs := runBrokerlab(t, "acls", "suggest", user, old, "--log", log, "--include-denied", "--to", "strimzi")
+	if code != 0 || !strings.Contains(errs, "warning:") || !strings.Contains(errs, "old.sh:1") {
+		t.Errorf("suggest = status %d, %s, want 0 and a warning with the place", code, errs)
+	}
+}
+
+func TestNoPrefixIsOfferedThatCoversTheGroupOfAnotherPrincipal(t *testing.T) {
+	t.Parallel()
+	log := fileOfLines(t, "denied.log", denialLogLine("INFO", "User:CN=shop", "READ", "Group:LITERAL:payments-20241", "JoinGroup"))
+	for group, isOffered := range map[string]bool{"payments-settlement": false, "reports": true} {
+		other := kafkaUserWith("pay", "{resource: {type: group, name: "+group+"}, operations: [Read]}")
+		users := fileOfLines(t, "users.yaml", kafkaUserWith("shop"), "---", other)
+		_, out, _ := runBrokerlab(t, "acls", "explain", users, "--log", log, "--format", "json")
+		if strings.Contains(out, `"prefixFix"`) != isOffered {
+			t.Errorf("beside the group %s, want a prefix = %v:\n%s", group, isOffered, out)
+		}
 	}
 }

@@ -97,7 +97,8 @@ func requestName(n *acltraffic.Need) string {
 
 // UnseenDenial describes the denial that Kafka does not log by default.
 const UnseenDenial = `Without the request log, one denial cannot be seen: InitProducerId fails with "Cluster authorization failed" ` +
-	"if an idempotent producer has WRITE on no topic. The authorizer logs that only at TRACE. Grant WRITE on the producer's topic."
+	"if an idempotent producer has WRITE on no topic. The authorizer logs that only at TRACE. " +
+	"Only if a producer has that error, grant WRITE on its topic."
 
 // MayLackDenial reports whether [UnseenDenial] applies to a log with these denials, none of which
 // explains a failure.

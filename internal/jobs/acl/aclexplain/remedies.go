@@ -2,6 +2,8 @@ package aclexplain
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
@@ -119,7 +121,8 @@ func (v adviser) offerPrefix(a *Answer, n *acltraffic.Need) {
 		alternative.Role = roles[0].Name
 	}
 	note := "the group's name looks generated, so the next start may be denied again: set a fixed group.id"
-	if p := v.ProposePrefix(n, q, prefix); prefix != "" && p.Refusal == nil {
+	isNarrow := prefix != "" && !v.coversGroupOfOthers(prefix, n.Principal)
+	if p := v.ProposePrefix(n, q, prefix); isNarrow && p.Refusal == nil {
 		alternative.Remedy = a.Logged.remedyOf(p.ACL)
 		a.Logged.PrefixFix = &alternative
 		note += ", or grant the prefix"
@@ -128,6 +131,14 @@ func (v adviser) offerPrefix(a *Answer, n *acltraffic.Need) {
 		}
 	}
 	a.Notes = append(a.Notes, note)
+}
+
+// coversGroupOfOthers reports whether a prefix covers a group that another principal's ACL names.
+func (v adviser) coversGroupOfOthers(prefix, principal string) bool {
+	return slices.ContainsFunc(v.setup.ACLs, func(b acl.Binding) bool {
+		isOfOthers := b.Type == acl.Group && b.Principal != principal
+		return isOfOthers && b.Name != prefix && strings.HasPrefix(b.Name, prefix)
+	})
 }
 
 // noteSuccess says why a logged request succeeds today, and whether its client's next request would still be denied.

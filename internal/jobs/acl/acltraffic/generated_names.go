@@ -17,7 +17,8 @@ var (
 	hexTail = regexp.MustCompile(`(^|[-_.])[0-9a-f]+$`)
 )
 
-// GeneratedPrefix reports whether a name looks generated, and returns its fixed start, which may be empty.
+// GeneratedPrefix reports whether a name looks generated, and returns its fixed start, or "" if that is too short to
+// tell one application from another.
 func GeneratedPrefix(name string) (prefix string, isGenerated bool) {
 	if match := toolGroup.FindStringSubmatch(name); match != nil {
 		return match[1], true
@@ -26,7 +27,11 @@ func GeneratedPrefix(name string) (prefix string, isGenerated bool) {
 	if part == nil {
 		return "", false
 	}
-	return hexTail.ReplaceAllString(name[:part[0]], "$1"), true
+	const shortest = 4
+	if prefix = hexTail.ReplaceAllString(name[:part[0]], "$1"); len(prefix) < shortest {
+		return "", true
+	}
+	return prefix, true
 }
 
 // Successors returns the needs that replace n when its application generates new names, each with the logged name that

@@ -12,6 +12,7 @@ func TestThePrefixOfAGeneratedNameHasNoRandomPart(t *testing.T) {
 		"app-9f3e12345ab":                                "app-",
 		"9f3e12345ab":                                    "",
 		"worker48213":                                    "worker",
+		"v2024":                                          "",
 		"billing-v2":                                     fixed,
 	} {
 		got, isGenerated := GeneratedPrefix(name)

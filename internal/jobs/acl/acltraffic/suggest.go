@@ -95,6 +95,32 @@ func (s *Suggestion) NoteHowToApply(setup *aclsource.Setup, to aclfile.Format) {
 	}
 }
 
+// WholeUsers returns the KafkaUsers that gain one of the ACLs, and all ACLs that they then have. It warns of those that
+// other files of the input give them. A user that Strimzi ignores is an error, because the setup lacks its ACLs.
+func (s *Suggestion) WholeUsers(setup *aclsource.Setup) (aclfile.KafkaUsers, []acl.Binding, error) {
+	gains := map[string]bool{}
+	for _, b := range s.ACLs {
+		gains[b.Principal] = true
+		if why := setup.WhyIgnored(b.Principal); why != "" {
+			return aclfile.KafkaUsers{}, nil, fmt.Errorf("%s: correct that first, or give the KafkaUser that the cluster applies", why)
+		}
+	}
+	users := setup.KafkaUsers.ByPrincipal()
+	isOwn := map[acl.Binding]bool{}
+	for i := range setup.Entries {
+		e := &setup.Entries[i]
+		isOwn[e.Binding] = isOwn[e.Binding] || e.File == users[e.Principal].File
+	}
+	for i := range setup.Entries {
+		e := &setup.Entries[i]
+		_, hasUser := users[e.Principal]
+		if hasUser && gains[e.Principal] && !isOwn[e.Binding] {
+			s.Warnings.Add(e.Principal, fmt.Sprintf("%s:%d", e.File, e.Line), "the KafkaUser also gains these ACLs of other files")
+		}
+	}
+	return setup.KafkaUsers.Gaining(setup.ACLs, s.ACLs)
+}
+
 // hasOnlyDenials reports whether the logs are at Kafka's default level.
 func (s *suggester) hasOnlyDenials() bool {
 	total := s.traffic.Total()
