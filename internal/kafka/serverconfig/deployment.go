@@ -69,7 +69,9 @@ func (f *File) heap() Setting {
 	case r.heapPercent > 0:
 		r.Heap.Source = r.Memory.Source
 		r.Heap.fromDotEnv = r.Memory.fromDotEnv
-		r.Heap.template = r.Memory.template
+		if r.Memory.template != "" {
+			r.Heap.template = fmt.Sprintf("%v%% of %s", r.heapPercent, r.Memory.template)
+		}
 	}
 	return f.limitSetting(r.Heap, exactSize(r.Heap.Value))
 }

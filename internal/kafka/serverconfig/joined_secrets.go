@@ -36,7 +36,7 @@ func HasJoinedSecret(value string) bool {
 
 var (
 	// continuedProperty matches the start of a continuation line that looks like a property, and captures its key.
-	continuedProperty = regexp.MustCompile(`\n([A-Za-z][\w.-]*)\n?[=: \t]`)
+	continuedProperty = regexp.MustCompile(`\n([A-Za-z][\w.-]*\w)\n?[=: \t]`)
 	// restOfEntry matches what follows a name in any list: nothing, a listener's address, or its protocol.
 	restOfEntry = regexp.MustCompile(`\A(://|(\s*:\s*(?i:(SASL_)?(SSL|PLAINTEXT)))?\s*([,;]|\z))`)
 	// restOfHost matches what follows a host in a list: a number, a placeholder, or a port and ZooKeeper's path.
@@ -107,25 +107,32 @@ func endOfJoinedKey(key, lines string) int {
 // isProperty reports whether a continuation line of a key's value is another property. name begins that line.
 func isProperty(key, before, name, rest string) bool {
 	last, _ := utf8.DecodeLastRuneInString(before)
+	followsWord := unicode.IsLetter(last) || unicode.IsDigit(last) // a value is continued on purpose after other characters
 	_, isKafkas := kafkaconfig.Resolve(key)
 	hasKnownSyntax := isKafkas || decidesAccess(key) || listOfHosts.MatchString(key)
-	isAssigned := hasKnownSyntax && strings.HasPrefix(strings.TrimSpace(rest), "=")
-	followsEntry := strings.HasSuffix(strings.TrimSpace(before), ";")
+	isAssigned := strings.HasPrefix(strings.TrimSpace(rest), "=")
+	isNamedAsSecret := isSecretName(name) || secretEnding.MatchString(name)
 	switch {
-	case holdsSubjects.MatchString(key) && attribute.MatchString(name) && !followsEntry:
-		return isSecretName(name) && !restOfEntry.MatchString(rest)
-	case isAssigned:
-		return true
-	case !strings.ContainsAny(name, "._"):
-		return false
-	case unicode.IsLetter(last), unicode.IsDigit(last): // a value is continued on purpose after a separator or a blank
+	case followsWord && strings.ContainsAny(name, "._"):
 		return strings.TrimSpace(rest) != ""
 	case restOfEntry.MatchString(rest):
 		return false
-	case listOfHosts.MatchString(key):
-		return !restOfHost.MatchString(rest) || secretEnding.MatchString(name)
-	case hasKnownSyntax:
-		return strings.Contains(name, ".") || isSecretName(name)
+	case !hasKnownSyntax: // a plugin's list may have entries of the form of a property
+		return IsBrokerKey(key) && isSecretName(name)
+	case followsWord:
+		return isAssigned || isNamedAsSecret
+	case listOfHosts.MatchString(key) && restOfHost.MatchString(rest):
+		return secretEnding.MatchString(name)
+	case holdsSubjects.MatchString(key) && !strings.HasSuffix(strings.TrimSpace(before), ";"):
+		return isNamedAsSecret || isAssigned && !attribute.MatchString(name)
+	case endsEntry(before):
+		return isNamedAsSecret || isAssigned || strings.Contains(name, ".")
 	}
-	return IsBrokerKey(key) && isSecretName(name) // a plugin's list may have entries of the form of a property
+	return isNamedAsSecret
+}
+
+// endsEntry reports whether an entry of a list begins after a text.
+func endsEntry(text string) bool {
+	text = strings.TrimSpace(text)
+	return text == "" || strings.ContainsAny(text[len(text)-1:], ",;")
 }

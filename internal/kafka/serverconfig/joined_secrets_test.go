@@ -41,12 +41,13 @@ func TestAJoinedSecretIsCutAfterItsKey(t *testing.T) {
 func TestAJoinedPropertyIsCutWhateverItsName(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{
-		"max.connections.per.ip.overrides=10.0.0.1:5,", "super.users=User:a;", "advertised.listeners=PLAINTEXT://a:9092, ",
+		"max.connections.per.ip.overrides=10.0.0.1:5,", "super.users=User:a;", "super.users=User:a",
+		"advertised.listeners=PLAINTEXT://a:9092, ",
 		"log.dirs=/a,", "log.dirs=", "zookeeper.connect=z:2181,", "max.connections=5",
 	} {
 		for _, rest := range []string{
 			"a.header=MARKER", "a.header:MARKER", "a.header MARKER", "a.header : Bearer MARKER", "DB_PW=MARKER", "pw = MARKER",
-			"a.header\\\n=MARKER",
+			"a.header\\\n=MARKER", "DB_PW:MARKER", "password MARKER",
 		} {
 			file, err := serverconfig.Parse("f", []byte("node.id=1\n"+line+"\\\n "+rest), serverconfig.Options{})
 			if err != nil {
@@ -84,6 +85,9 @@ func TestAListEntryThatIsNamedLikeASecretIsNotCut(t *testing.T) {
 		"super.users=User:CN=admin,\\\n OID.2.5.4.97=abc,\\\n O=x;\\\n User:b",
 		"ssl.principal.mapping.rules=RULE:^CN=(.*),\\\n OU=a$/$1/,\\\n DEFAULT",
 		"max.connections.per.ip.overrides=10.0.0.1:100,\\\n svc.auth:100,\\\n gw.turkey:100",
+		"super.users=User:CN=a,O=Acme \\\n Inc. Ltd,OU=at \\\n example.com shop,C=US",
+		"sasl.oauthbearer.jwks.endpoint.url=https://idp/keys?\\\n appid=abc",
+		"log.dirs=/data/\\\n env=prod/kafka",
 		"advertised.listeners=A://a:9092,\\\n TOKEN://b.token.example.com:9093",
 		"super.users=User:a;\\\n User:CN=vault.secret.example.com,OU=a,b.token team",
 		"metric.reporters=a.b.Reporter,\\\n com.example.TokenReporter , \\\n com.example.SecretReporter ",

@@ -140,19 +140,15 @@ func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
 
 // heapVariable returns the size of an option -Xmx as a variable. The other options of v may have variables of their own.
 func heapVariable(v container.Variable, option, size string) container.Variable {
-	v.Name = "-Xmx"
-	v.Value = size
-	templates := strings.Fields(v.Template)
-	i := slices.IndexFunc(templates, maxHeapOption.MatchString)
 	switch {
-	case v.Template == "", slices.Contains(templates, option):
+	case v.Template == "", slices.Contains(strings.Fields(v.Template), option):
 		v.Template = ""
 		v.FromDotEnv = false
-	case i >= 0:
-		v.Template = maxHeapOption.FindStringSubmatch(templates[i])[1]
-	default:
+	case v.Name != "KAFKA_HEAP_OPTS": // its other options may have secrets
 		v.Template = container.Placeholder
 	}
+	v.Name = "-Xmx"
+	v.Value = size
 	return v
 }
 

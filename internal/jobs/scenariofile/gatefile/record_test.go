@@ -132,7 +132,9 @@ func TestTheTextAroundAVariableOfDotEnvIsCompared(t *testing.T) {
 	g.expectDifferences("advertised.listeners changed " +
 		"INTERNAL://${...}:9092,CLIENTS://k:${...:-9094}>INTERNAL://${...:-localhost}:9092,CLIENTS://k:${...:-9094}")
 	g.write("config", strings.Replace(compose, `${HEAP:-2g}`, `64m`, 1))
-	g.expectDifferences("heap changed ${...:-2g}>64m")
+	g.expectDifferences("heap changed -Xms${...:-1m} -Xmx${...:-2g}>64m")
+	g.write("config", strings.Replace(compose, `${HEAP:-2g}`, `${HEAP:-2g} -Xmx${OTHER:-16m}`, 1))
+	g.expectDifferences("heap changed -Xms${...:-1m} -Xmx${...:-2g}>16m")
 
 	g.write("config", compose)
 	g.replace(`"${...}:9094"`, `"1:9094"`)
