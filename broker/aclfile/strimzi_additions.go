@@ -13,6 +13,8 @@ type KafkaUser struct {
 	Name string `json:"name"`
 	File string `json:"file"`
 	Line int    `json:"line"`
+	// Cluster is the label strimzi.io/cluster, or "".
+	Cluster string `json:"cluster,omitempty"`
 	// Others has the "file:line" of further definitions, which may be for other clusters.
 	Others []string `json:"others,omitempty"`
 
@@ -27,7 +29,9 @@ func (k *KafkaUsers) ByPrincipal() map[string]KafkaUser {
 		if isDefined {
 			user.Others = append(user.Others, u.location.String())
 		} else {
-			user = KafkaUser{Name: u.name, File: u.location.file, Line: u.location.line, HasAuthorization: u.hasAuthorization}
+			user = KafkaUser{
+				Name: u.name, File: u.location.file, Line: u.location.line, Cluster: u.cluster, HasAuthorization: u.hasAuthorization,
+			}
 		}
 		users[u.principal] = user
 	}

@@ -29,6 +29,9 @@ func printRemedies(w wrapped, indent string, l *aclexplain.Logged) {
 	if user := l.KafkaUser; user != nil {
 		text := fmt.Sprintf("add an entry to spec.authorization.acls of the KafkaUser %s in %s:%d",
 			user.Name, user.File, user.Line)
+		if user.Cluster != "" {
+			text += " (for the Kafka cluster " + user.Cluster + ")"
+		}
 		if !user.HasAuthorization {
 			text += ", and set spec.authorization.type to simple"
 		}
@@ -63,7 +66,7 @@ func remedyLines(l *aclexplain.Logged) (lines []string) {
 		}
 		lines = append(lines, remedyText(r.Remedy))
 		if p := l.PrefixFix; p != nil && p.Role == r.Role {
-			comment := fmt.Sprintf("# Or, for all groups that begin with %q, also those of other applications:", p.Prefix)
+			comment := fmt.Sprintf("# Or, for anyone's groups that begin with %q:", p.Prefix)
 			lines = append(lines, comment, remedyText(p.Remedy))
 		}
 	}

@@ -119,7 +119,7 @@ func TestTheEntryOfExplainEndsTheDenialOfAKafkaUser(t *testing.T) {
 	} {
 		log := fileOfLines(t, "a.log", denialLogLine("INFO", "User:CN=shop", denied[0], denied[1], denied[2]))
 		got := explainDenial(t, users, log).Logged
-		if want := (aclfile.KafkaUser{Name: "shop", File: users, Line: 11}); !reflect.DeepEqual(got.KafkaUser, want) {
+		if want := (aclfile.KafkaUser{Name: "shop", Cluster: "main", File: users, Line: 11}); !reflect.DeepEqual(got.KafkaUser, want) {
 			t.Errorf("kafkaUser for %s = %+v, want %+v", denied, got.KafkaUser, want)
 		}
 		_, text, _ := runBrokerlab(t, "acls", "explain", users, "--log", log)
@@ -195,7 +195,9 @@ func TestSuggestWarnsOfTheACLsThatOtherFilesGiveAKafkaUser(t *testing.T) {
 func TestNoPrefixIsOfferedThatCoversTheGroupOfAnotherPrincipal(t *testing.T) {
 	t.Parallel()
 	log := fileOfLines(t, "denied.log", denialLogLine("INFO", "User:CN=shop", "READ", "Group:LITERAL:payments-20241", "JoinGroup"))
-	for group, isOffered := range map[string]bool{"payments-settlement": false, "reports": true} {
+	for group, isOffered := range map[string]bool{
+		"payments-settlement": false, "payments-": false, "pay, patternType: prefix": false, "pay": true,
+	} {
 		other := kafkaUserWith("pay", "{resource: {type: group, name: "+group+"}, operations: [Read]}")
 		users := fileOfLines(t, "users.yaml", kafkaUserWith("shop"), "---", other)
 		_, out, _ := runBrokerlab(t, "acls", "explain", users, "--log", log, "--format", "json")

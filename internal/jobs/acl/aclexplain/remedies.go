@@ -133,11 +133,14 @@ func (v adviser) offerPrefix(a *Answer, n *acltraffic.Need) {
 	a.Notes = append(a.Notes, note)
 }
 
-// coversGroupOfOthers reports whether a prefix covers a group that another principal's ACL names.
+// coversGroupOfOthers reports whether a prefix covers a group that another principal's ACL names or has the prefix of.
+// The users of one of Kafka's tools share its prefix.
 func (v adviser) coversGroupOfOthers(prefix, principal string) bool {
-	return slices.ContainsFunc(v.setup.ACLs, func(b acl.Binding) bool {
+	isOfTool := prefix == "console-consumer-" || prefix == "perf-consumer-"
+	return !isOfTool && slices.ContainsFunc(v.setup.ACLs, func(b acl.Binding) bool {
 		isOfOthers := b.Type == acl.Group && b.Principal != principal
-		return isOfOthers && b.Name != prefix && strings.HasPrefix(b.Name, prefix)
+		overlaps := strings.HasPrefix(b.Name, prefix) || b.Kind == acl.Prefixed && strings.HasPrefix(prefix, b.Name)
+		return isOfOthers && overlaps
 	})
 }
 
