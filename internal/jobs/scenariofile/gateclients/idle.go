@@ -122,11 +122,12 @@ func namesIn(lab *topology.Lab) []string {
 
 // fitTo adapts the applications to a gate that may have further subnets and brokers. It hides a password of the node's
 // overrides, because the text is printed. It returns comment lines with what the user must add.
-func (s *Set) fitTo(lab *topology.Lab, n *topology.Node) (comments string) {
+func (s *Set) fitTo(lab *topology.Lab, n *topology.Node) string {
+	var comments strings.Builder
 	hasOtherFile := func(broker string) bool { return !haveSameFile(n, lab.NodeNamed(broker)) }
 	for _, a := range s.applications {
 		if a.from != "" && !hasRange(lab, a.from) {
-			comments += fmt.Sprintf("# Add %q to the cidr of a subnet, as in cidr: %s\n", a.from, s.Subnet())
+			fmt.Fprintf(&comments, "# Add %q to the cidr of a subnet, as in cidr: %s\n", a.from, s.Subnet())
 		}
 		if len(lab.Subnets) > 1 {
 			a.from = cmp.Or(a.from, lab.Subnets[0].Name)
@@ -136,10 +137,10 @@ func (s *Set) fitTo(lab *topology.Lab, n *topology.Node) (comments string) {
 		}
 		if a.user.Password != "" {
 			a.user.Password = configset.Hidden
-			comments += fmt.Sprintf("# Replace %s with the password of %s in the node's config.\n", configset.Hidden, a.user.Name)
+			fmt.Fprintf(&comments, "# Replace %s with the password of %s in the node's config.\n", configset.Hidden, a.user.Name)
 		}
 	}
-	return comments
+	return comments.String()
 }
 
 func hasRange(lab *topology.Lab, cidr string) bool {
