@@ -178,7 +178,8 @@ func (l *listReader) addField(object *listObject, name string, value *yaml.Node)
 		}
 	case len(value.Content) > 0:
 		l.rejectWithAdvice(value.Line,
-			"the field %q is not part of a flat list of ACLs: if it grants no access, delete it in a copy of the file. %s",
+			"the field %q is not part of a flat list of ACLs: if it grants no access, delete it in a copy of the "+
+				"file. %s",
 			shorten(name), adviceDerivedACLs())
 	}
 	object.names = append(object.names, name)

@@ -30,7 +30,8 @@ func (k *KafkaUsers) ByPrincipal() map[string]KafkaUser {
 			user.Others = append(user.Others, u.location.String())
 		} else {
 			user = KafkaUser{
-				Name: u.name, File: u.location.file, Line: u.location.line, Cluster: u.cluster, HasAuthorization: u.hasAuthorization,
+				Name: u.name, File: u.location.file, Line: u.location.line, Cluster: u.cluster,
+				HasAuthorization: u.hasAuthorization,
 			}
 		}
 		users[u.principal] = user

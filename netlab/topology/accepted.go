@@ -60,7 +60,8 @@ func (r *resolver) checkAcceptedKeys(path string, fileNode FileNode) {
 		r.errorAt(path+"."+acceptedKey, "accepted needs config-file")
 	case version == 0 && !r.isWritten(versionPath):
 	case version < 1 || version > latest:
-		r.errorAt(versionPath, "accepted-version is %d: want 1 or %d; a later version needs a later brokerlab", version, latest)
+		r.errorAt(versionPath, "accepted-version is %d: want 1 or %d; a later version needs a later brokerlab",
+			version, latest)
 	case fileNode.Accepted == nil:
 		r.errorAt(versionPath, "accepted-version needs accepted: add accepted: {}, and a run prints its lines")
 	}

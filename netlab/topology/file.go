@@ -85,10 +85,11 @@ type FileNode struct {
 	// For broker and kafka: the Compose service or broker ID to read, if config-file has several brokers.
 	ConfigService Text `json:"config-service,omitempty"`
 	// For broker and kafka: the values of config-file that a lab cannot test, as "brokerlab lab init" records them. One
-	// that is changed, added or removed is unchecked. "any" accepts every value of a key. With {}, a run prints the list.
+	// that is changed, added or removed is unchecked. "any" accepts every value of a key. With {}, a run prints the
+	// list.
 	Accepted map[string]Text `json:"accepted,omitzero"`
-	// For broker and kafka: which values belong under accepted. Version 2 adds the deployment around the listeners, data
-	// directories and retention, and wants clients on each listener. Default: 1.
+	// For broker and kafka: which values belong under accepted. Version 2 adds the deployment around the listeners,
+	// data directories and retention, and wants clients on each listener. Default: 1.
 	AcceptedVersion int `json:"accepted-version,omitempty" jsonschema:"minimum=1,maximum=2"`
 	// For broker and kafka: listeners in Kafka's form, such as SASL_SSL://:9095. Default: PLAINTEXT on 9092, SSL on
 	// 9093, SASL_PLAINTEXT on 9094 and SASL_SSL on 9095, each for IPv4 and IPv6.

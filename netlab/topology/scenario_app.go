@@ -73,7 +73,8 @@ func (r *resolver) resolveClientApp(path string, f *FileClients, group *Clients,
 	})
 	if group.Broker != "" && group.Protocol != group.Listener.Protocol && !group.tlsMayEndAt(lab) {
 		r.errorAt(path+".protocol", "the applications use %s, but listener %s has %s, so they could not connect: "+
-			"change protocol if the real ones will follow; only a group without app can try the old one%s", group.Protocol, group.Listener.Name, group.Listener.Protocol,
+			"change protocol if the real ones will follow; only a group without app can try the old one%s",
+			group.Protocol, group.Listener.Name, group.Listener.Protocol,
 			lab.NodeNamed(group.Broker).originOf("listener.security.protocol.map", "listeners"))
 	}
 	app := &App{

@@ -104,7 +104,10 @@ func Parse(name string, content []byte) (*File, error) {
 			f.warn(line.number, label(key)+"given before at "+f.Where(key)+"; the last value is used")
 		}
 		f.lastIndex[key] = len(f.Entries)
-		f.Entries = append(f.Entries, Entry{Key: key, Value: value, Line: line.number, Lines: line.valueLines(rawValue)})
+		f.Entries = append(f.Entries, Entry{
+			Key: key, Value: value, Line: line.number,
+			Lines: line.valueLines(rawValue),
+		})
 	}
 	return f, nil
 }

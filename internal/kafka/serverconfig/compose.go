@@ -100,7 +100,8 @@ func isBroker(s *container.Service) bool {
 		if key == keyRoles {
 			roles = strings.TrimSpace(v.Value)
 		}
-		broker = broker || decidesAccess(key) || slices.Contains([]string{keyRoles, keyAdvertised, keyAdvertisedHost}, key)
+		isOnlyOfBrokers := slices.Contains([]string{keyRoles, keyAdvertised, keyAdvertisedHost}, key)
+		broker = broker || decidesAccess(key) || isOnlyOfBrokers
 	}
 	return broker && roles != "controller"
 }

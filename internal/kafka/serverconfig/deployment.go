@@ -35,8 +35,8 @@ func (f *File) Deployment() map[string]Setting {
 	return withoutEmpty(all)
 }
 
-// StrimziSummary returns the addresses of Strimzi's listeners, and the scalar fields of authentication and authorization.
-// Gates of the first version store them, in place of [File.Fields].
+// StrimziSummary returns the addresses of Strimzi's listeners, and the scalar fields of authentication and
+// authorization. Gates of the first version store them, in place of [File.Fields].
 func (f *File) StrimziSummary() map[string]Setting { return withoutEmpty(maps.Clone(f.strimziSummary)) }
 
 func withoutEmpty(all map[string]Setting) map[string]Setting {

@@ -46,7 +46,8 @@ var (
 	// secretEnding matches a name whose last part is that of a secret, and not of a host.
 	secretEnding = regexp.MustCompile(`(?i)(passw(or)?d|passphrase|apikey|` +
 		`[._](secret|credentials?|token|license|key|pin|pwd?|jaas\.config|user\.info))\z`)
-	// holdsSubjects matches the configs whose values have the attributes of distinguished names, and attribute their names.
+	// holdsSubjects matches the configs whose values have the attributes of distinguished names, and attribute their
+	// names.
 	holdsSubjects = regexp.MustCompile(`\Asuper\.users\z|\.rules\z`)
 	attribute     = regexp.MustCompile(`\A(?i:oid\.[\d.]+|[\w-]+)\z`)
 )
@@ -70,7 +71,8 @@ func (f *File) CutJoinedSecrets() {
 // Joined returns the values that [File.CutJoinedSecrets] has cut.
 func (f *File) Joined() []Refusal { return f.joined }
 
-// withoutJoinedValue ends the value of a key after the key of the first property in it. A secret's own value stays whole.
+// withoutJoinedValue ends the value of a key after the key of the first property in it. A secret's own value stays
+// whole.
 func (s Setting) withoutJoinedValue(key string) string {
 	config, isKafkas := kafkaconfig.Resolve(key)
 	isSecret := config.Sensitive() || !isKafkas && isSecretName(key)

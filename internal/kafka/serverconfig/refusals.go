@@ -17,8 +17,8 @@ import (
 // Refusal is a fault of a file that Kafka's configs do not show.
 type Refusal struct{ Key, Where, Why string }
 
-// Refusals returns the invalid names and hosts of Strimzi's listeners, and the invalid sizes of the heap. A value with a
-// placeholder is not judged.
+// Refusals returns the invalid names and hosts of Strimzi's listeners, and the invalid sizes of the heap. A value with
+// a placeholder is not judged.
 func (f *File) Refusals() []Refusal { return f.refusals }
 
 var strimziListenerName = regexp.MustCompile(`\A[a-z0-9]{1,11}\z`)
@@ -101,7 +101,8 @@ func heapRefusals(sizes []heapSize) []Refusal {
 	for _, s := range sizes {
 		last[s.option] = s
 		if _, err := parseJavaSize(s.size); err != nil && !HasPlaceholder(s.size) {
-			return refusal(s, fmt.Sprintf("invalid %s %.40q (allowed: a whole number with k, m, g or t)", s.option, s.size))
+			return refusal(s, fmt.Sprintf("invalid %s %.40q (allowed: a whole number with k, m, g or t)", s.option,
+				s.size))
 		}
 	}
 	initial, errInitial := parseJavaSize(last["-Xms"].size)

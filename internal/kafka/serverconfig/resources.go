@@ -138,7 +138,8 @@ func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
 	}
 }
 
-// heapVariable returns the size of an option -Xmx as a variable. The other options of v may have variables of their own.
+// heapVariable returns the size of an option -Xmx as a variable. The other options of v may have variables of their
+// own.
 func heapVariable(v container.Variable, option, size string) container.Variable {
 	switch {
 	case v.Template == "", slices.Contains(strings.Fields(v.Template), option):

@@ -45,7 +45,10 @@ type strimzi struct {
 
 // parseStrimzi reads a Kafka resource among the documents of a file. It returns nil if there is none.
 func parseStrimzi(name, text string, o Options) (*File, error) {
-	s := &strimzi{File: &File{Settings: map[string]Setting{}, strimziSummary: map[string]Setting{}}, name: name, compare: o.Compare}
+	s := &strimzi{
+		File: &File{Settings: map[string]Setting{}, strimziSummary: map[string]Setting{}}, name: name,
+		compare: o.Compare,
+	}
 	resources := map[string]yaml.Node{}
 	for _, n := range s.find(text, kafkaKind, "Kafka") {
 		key := s.get(*n, "metadata", "name").Value

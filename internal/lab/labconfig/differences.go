@@ -80,7 +80,10 @@ func compare(n *topology.Node, record []Entry) (differences Differences, unchang
 		case e.matches(old):
 			unchanged = append(unchanged, e)
 		default:
-			differences = append(differences, Difference{Key: e.Key, Change: Changed, Place: e.Place, Old: old, New: e.successorOf(old)})
+			differences = append(differences, Difference{
+				Key: e.Key, Change: Changed, Place: e.Place, Old: old,
+				New: e.successorOf(old),
+			})
 		}
 		delete(before, e.Key)
 	}

@@ -34,7 +34,8 @@ var (
 
 func formOf(key string) form {
 	switch keyclass.Of(key) {
-	case keyclass.Listeners, keyclass.Access, keyclass.Limits, keyclass.Hosts, keyclass.NodeID, keyclass.Quorum, keyclass.Replicas:
+	case keyclass.Listeners, keyclass.Access, keyclass.Limits, keyclass.Hosts, keyclass.NodeID, keyclass.Quorum,
+		keyclass.Replicas:
 		return byValue
 	case keyclass.Features, keyclass.Tuning:
 		if byValueKey.MatchString(key) {

@@ -11,9 +11,9 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// WithoutSecrets returns a copy of a lab that has [configset.Hidden] for each secret. No rule recognizes every secret in
-// free text, so it also hides the text of plugins' configs, of variables and of a program's arguments. hasSecrets is set
-// if a password is stated, a config is hidden, or a variable or an argument looks like a secret.
+// WithoutSecrets returns a copy of a lab that has [configset.Hidden] for each secret. No rule recognizes every secret
+// in free text, so it also hides the text of plugins' configs, of variables and of a program's arguments. hasSecrets is
+// set if a password is stated, a config is hidden, or a variable or an argument looks like a secret.
 func WithoutSecrets(written *topology.Lab) (lab *topology.Lab, hasSecrets bool) {
 	hide := func(value string, isSecret bool) string {
 		hasSecrets = hasSecrets || isSecret && value != ""

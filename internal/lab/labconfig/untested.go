@@ -172,9 +172,9 @@ func (u *Untested) Notes() []string {
 		notes = append(notes, summary)
 	}
 	if u.firstVersionAt != "" {
-		notes = append(notes, u.firstVersionAt+": this accepted does not notice a new listener, published ports, most of "+
-			"Strimzi's listener fields, data directories or retention. Add accepted-version: 2 beside it, and the next run "+
-			"prints the lines to paste.")
+		notes = append(notes, u.firstVersionAt+": this accepted does not notice a new listener, published ports, "+
+			"most of Strimzi's listener fields, data directories or retention. "+
+			"Add accepted-version: 2 beside it, and the next run prints the lines to paste.")
 	}
 	return notes
 }

@@ -174,7 +174,8 @@ func (n *node) replaceUnusable() {
 		isUsable := why == "" || isKafka3 && file.IsOnlyForKafka3(key)
 		if n.IsFromFile(key) && !isUsable {
 			n.replace(key, "", keyclass.Unusable)
-			n.leaveUnchecked(key, keyclass.Unusable, "the lab has the default, because "+why+"; to test a value, give it under config")
+			n.leaveUnchecked(key, keyclass.Unusable,
+				"the lab has the default, because "+why+"; to test a value, give it under config")
 		}
 	}
 }

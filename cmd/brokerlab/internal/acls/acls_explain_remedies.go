@@ -36,7 +36,8 @@ func printRemedies(w wrapped, indent string, l *aclexplain.Logged) {
 			text += ", and set spec.authorization.type to simple"
 		}
 		if len(user.Others) > 0 {
-			text += ". It is also defined in " + strings.Join(user.Others, ", ") + ": edit the one that this cluster applies"
+			text += ". It is also defined in " + strings.Join(user.Others, ", ") +
+				": edit the one that this cluster applies"
 		}
 		w.line(indent+"remedy: ", textfmt.Printable(text))
 	}

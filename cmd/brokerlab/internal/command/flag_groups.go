@@ -108,7 +108,8 @@ func flagGroups() map[string][]flagGroup {
 		"configs": {
 			kafkaTool,
 			{"Action", "describe all format alter add-config add-config-file delete-config"},
-			{"Entity", "entity-type entity-name entity-default topic group broker broker-logger user client ip client-metrics"},
+			{"Entity", "entity-type entity-name entity-default topic group broker broker-logger user client ip " +
+				"client-metrics"},
 			{"Default entity", "broker-defaults user-defaults client-defaults ip-defaults"},
 		},
 		"connections clients": {

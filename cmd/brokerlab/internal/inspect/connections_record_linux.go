@@ -94,7 +94,8 @@ func (o *recordOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	top := [][]string{{"ADDRESS", "NODE", "PORT", "NEW OPENS", "OPEN AT START", "PRINCIPAL"}}
 	for _, row := range r.Rows[:min(len(r.Rows), 10)] {
-		cells := strings.Fields(fmt.Sprint(row.ClientAddress, row.NodeID, row.LocalPort, row.NewOpens(), row.OpenAtStart))
+		cells := strings.Fields(fmt.Sprint(row.ClientAddress, row.NodeID, row.LocalPort, row.NewOpens(),
+			row.OpenAtStart))
 		top = append(top, append(cells, textfmt.Printable(cmp.Or(row.Principal, "unidentified"))))
 	}
 	rows := textfmt.Plural(len(r.Rows), "row")

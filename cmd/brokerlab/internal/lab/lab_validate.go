@@ -52,8 +52,10 @@ Exit status: 0 if all files are valid, 2 if one is not.`,
 			return cli.DefaultStatus(cli.StatusNotRun, o.run(env, paths))
 		},
 	}
-	c.Flags().StringArrayVar(&o.vars, "var", nil, "set a variable of the files, as `NAME=VALUE`; repeat a name to check each of its values")
-	c.Flags().BoolVar(&o.hideSecrets, "hide-secrets", false, "with --format json: print [hidden] in place of secrets, and of free text that could be one")
+	c.Flags().StringArrayVar(&o.vars, "var", nil,
+		"set a variable of the files, as `NAME=VALUE`; repeat a name to check each of its values")
+	c.Flags().BoolVar(&o.hideSecrets, "hide-secrets", false,
+		"with --format json: print [hidden] in place of secrets, and of free text that could be one")
 	cli.AddFormat(c, &o.format)
 	return c
 }
@@ -132,7 +134,8 @@ func (o *validateOptions) guardSecrets(env cli.Env, files []validatedFile) {
 		if o.hideSecrets {
 			file.Lab.Lab = hidden
 		} else if hasSecrets {
-			printWarnings(env, []string{file.title + ": the JSON has values that look like secrets: add --hide-secrets to leave them out"})
+			printWarnings(env, []string{file.title +
+				": the JSON has values that look like secrets: add --hide-secrets to leave them out"})
 		}
 	}
 }
@@ -156,7 +159,8 @@ func validate(env cli.Env, v *inputs.Variant) validatedFile {
 	file.Valid = true
 	local := netlab.Localize(v.Lab)
 	file.Lab = &validatedLab{
-		Lab: v.Lab, Untested: labconfig.FindUntested(local), Mistakes: mistakes.Find(v.Lab), IdleListeners: gateclients.FindIdle(local),
+		Lab: v.Lab, Untested: labconfig.FindUntested(local), Mistakes: mistakes.Find(v.Lab),
+		IdleListeners: gateclients.FindIdle(local),
 	}
 	printUntested(env, file.Lab.Untested)
 	fmt.Fprint(env.Stderr, file.Lab.IdleListeners.Edits())

@@ -102,7 +102,8 @@ func (s *Suggestion) WholeUsers(setup *aclsource.Setup) (aclfile.KafkaUsers, []a
 	for _, b := range s.ACLs {
 		gains[b.Principal] = true
 		if why := setup.WhyIgnored(b.Principal); why != "" {
-			return aclfile.KafkaUsers{}, nil, fmt.Errorf("%s: correct that first, or give the KafkaUser that the cluster applies", why)
+			return aclfile.KafkaUsers{}, nil, fmt.Errorf("%s: correct that first, or give the KafkaUser that the "+
+				"cluster applies", why)
 		}
 	}
 	users := setup.KafkaUsers.ByPrincipal()
@@ -115,7 +116,8 @@ func (s *Suggestion) WholeUsers(setup *aclsource.Setup) (aclfile.KafkaUsers, []a
 		e := &setup.Entries[i]
 		_, hasUser := users[e.Principal]
 		if hasUser && gains[e.Principal] && !isOwn[e.Binding] {
-			s.Warnings.Add(e.Principal, fmt.Sprintf("%s:%d", e.File, e.Line), "the KafkaUser also gains these ACLs of other files")
+			s.Warnings.Add(e.Principal, fmt.Sprintf("%s:%d", e.File, e.Line),
+				"the KafkaUser also gains these ACLs of other files")
 		}
 	}
 	return setup.KafkaUsers.Gaining(setup.ACLs, s.ACLs)

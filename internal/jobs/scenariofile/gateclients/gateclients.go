@@ -162,11 +162,12 @@ func (a *application) authenticate(config *serverconfig.Config, l principal.List
 		return nil
 	}
 	key := serverconfig.ListenerKey(config.Properties, l.Name, "ssl.principal.mapping.rules")
-	return fmt.Errorf("%s: %s: found no certificate subject that these rules accept; give other rules with --set", config.Where(key), key)
+	return fmt.Errorf("%s: %s: found no certificate subject that these rules accept; give other rules with --set",
+		config.Where(key), key)
 }
 
-// plainUser returns a user who has a PLAIN password on a listener, or the zero value. It prefers one that ACLs apply to.
-// The user has a password only if that is from --set, because a lab takes those of the file by itself.
+// plainUser returns a user who has a PLAIN password on a listener, or the zero value. It prefers one that ACLs apply
+// to. The user has a password only if that is from --set, because a lab takes those of the file by itself.
 func plainUser(config *serverconfig.Config, l principal.Listener) topology.User {
 	key := serverconfig.ListenerKey(config.Properties, l.Name, "plain.sasl.jaas.config")
 	modules, _ := jaas.Parse(config.Properties[key]) // validating the scenario reports these errors

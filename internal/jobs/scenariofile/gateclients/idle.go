@@ -137,7 +137,8 @@ func (s *Set) fitTo(lab *topology.Lab, n *topology.Node) string {
 		}
 		if a.user.Password != "" {
 			a.user.Password = configset.Hidden
-			fmt.Fprintf(&comments, "# Replace %s with the password of %s in the node's config.\n", configset.Hidden, a.user.Name)
+			fmt.Fprintf(&comments, "# Replace %s with the password of %s in the node's config.\n", configset.Hidden,
+				a.user.Name)
 		}
 	}
 	return comments.String()
@@ -176,7 +177,8 @@ func (all IdleListeners) Edits() string {
 			text.WriteString("\n" + textfmt.Hanging("", heading) + idle.Groups)
 		}
 		if idle.Waiver != "" {
-			heading := fmt.Sprintf("To leave %s untested instead, add this under accepted (%s:%d):", names, gate, idle.accepted.Line)
+			heading := fmt.Sprintf("To leave %s untested instead, add this under accepted (%s:%d):", names, gate,
+				idle.accepted.Line)
 			text.WriteString("\n" + textfmt.Hanging("", heading) + idle.Waiver)
 		}
 	}

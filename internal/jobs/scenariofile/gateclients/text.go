@@ -30,7 +30,8 @@ func (s *Set) Text(stepName string, existing []topology.User) string {
 	s.writeACLs(line)
 	groups := s.writeClients(line)
 	line("steps:")
-	line("  - name: %s\n    connect: [%s]\n    until: {working: 100%%}", textfmt.YAMLQuote(stepName), strings.Join(groups, ", "))
+	line("  - name: %s\n    connect: [%s]\n    until: {working: 100%%}", textfmt.YAMLQuote(stepName),
+		strings.Join(groups, ", "))
 	return text.String()
 }
 

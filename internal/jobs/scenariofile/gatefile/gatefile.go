@@ -86,8 +86,8 @@ func New(source Source) (*Gate, error) {
 func (d *draft) notes(config *serverconfig.Config, file *serverconfig.File) []string {
 	var notes []string
 	if keys := d.keysFromDotEnv(); len(keys) > 0 {
-		notes = append(notes, "these keys use .env, so accepted has ${...} for their variables, and a change of .env passes: "+
-			strings.Join(keys, ", ")+". To compare one whole, write its value there")
+		notes = append(notes, "these keys use .env, so accepted has ${...} for their variables, "+
+			"and a change of .env passes: "+strings.Join(keys, ", ")+". To compare one whole, write its value there")
 	}
 	for _, e := range d.record {
 		_, isOverridden := d.config.Map()[e.Key]

@@ -42,7 +42,8 @@ func (d *draft) writeNode(line printer) {
 		line(`      %s: "" # selects the lab's store, which matches its clients`, textfmt.YAMLQuote(key))
 	}
 	line("    accepted-version: 2")
-	line("    # The file's values that a lab cannot fully test. With --strict, a change needs your review, except behind \"present\".")
+	line("    # The file's values that a lab cannot fully test. With --strict, a change needs your review, except " +
+		"behind \"present\".")
 	if len(d.record) == 0 {
 		line("    accepted: {}")
 		return

@@ -18,7 +18,8 @@ func (c *checker) checkDeployment() {
 	c.checkMissingRoles()
 }
 
-// isFirstVersion reports whether the node is a gate of the first version, which must keep its result for a file that works.
+// isFirstVersion reports whether the node is a gate of the first version, which must keep its result for a file that
+// works.
 func (c *checker) isFirstVersion() bool {
 	accepted := c.node.ConfigSource.Accepted
 	return accepted != nil && accepted.Version == 1
@@ -50,7 +51,8 @@ func (c *checker) checkAdvertisedController() {
 	}
 	for _, name := range c.namesIn(advertisedKey) {
 		if slices.Contains(c.list(controllersKey), name) {
-			why := "Kafka " + c.file.Release.Version + " cannot advertise the controller listener " + name + "; that needs 3.9"
+			why := "Kafka " + c.file.Release.Version + " cannot advertise the controller listener " + name +
+				"; that needs 3.9"
 			c.refuse(advertisedKey, why, emptied(advertisedKey))
 		}
 	}

@@ -47,7 +47,8 @@ const (
 	Quorum      Subject = "KRaft settings"
 	ZooKeeper   Subject = "ZooKeeper settings"
 	Replicas    Subject = "replica counts"
-	// Unusable is the subject of no key, but of a value that is known only on its machine, or valid only for its release.
+	// Unusable is the subject of no key, but of a value that is known only on its machine, or valid only for its
+	// release.
 	Unusable Subject = "values that are unknown here or invalid in Kafka 4"
 )
 

@@ -48,7 +48,8 @@ func listText(value any) string {
 	return strings.Join(texts, ",")
 }
 
-// portsText returns the sorted ports in the short syntax. compose-go has converted those without variables to the long one.
+// portsText returns the sorted ports in the short syntax. compose-go has converted those without variables to the long
+// one.
 func portsText(value any) string {
 	ports, _ := value.([]any)
 	var texts []string

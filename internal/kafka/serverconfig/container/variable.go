@@ -24,8 +24,8 @@ type Variable struct {
 	Assumed string // a variable whose default was used, although it may be set where the container starts
 
 	FromDotEnv bool // the value, or a part of it, is from a Compose project's .env
-	// Template is Value with its variables not replaced, and without their names, as in ${...} or ${...:-default}. It is
-	// "" if there is no variable.
+	// Template is Value with its variables not replaced, and without their names, as in ${...} or ${...:-default}. It
+	// is "" if there is no variable.
 	Template string
 }
 
