@@ -1,6 +1,7 @@
 package serverconfig
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -19,8 +20,11 @@ func (f *File) IsBefore(major, minor int) bool {
 	case 1: // as in 3.x
 		return itsMajor < major
 	}
-	usesZooKeeper := f.value("zookeeper.connect") != "" && f.value(keyRoles) == ""
-	return usesZooKeeper && major >= 4
+	return f.usesZooKeeper() && major >= 4
+}
+
+func (f *File) usesZooKeeper() bool {
+	return f.value("zookeeper.connect") != "" && f.value(keyRoles) == ""
 }
 
 // HasLatestImage reports whether the file runs the latest release of Kafka, because its image has no other tag.
@@ -54,12 +58,37 @@ func (f *File) dropEmptyEntries() {
 
 // IsOnlyForKafka3 reports whether a key has a number that the file's release allows, and that Kafka 4 refuses.
 func (f *File) IsOnlyForKafka3(key string) bool {
-	lowest, wasRaised := map[string]int64{
-		"log.segment.bytes": 14, "metadata.log.segment.bytes": 12, "num.replica.fetchers": 0,
-		"remote.log.manager.copier.thread.pool.size": -1, "remote.log.manager.expiration.thread.pool.size": -1,
-	}[key]
-	n, err := strconv.ParseInt(f.value(key), 10, 32)
-	wasValid := wasRaised && err == nil && n >= lowest
+	starts, isJudged := f.startsOnKafka3(key)
 	config, _ := kafkaconfig.Lookup(key)
-	return wasValid && f.IsBefore(4, 0) && config.Check(f.value(key)) != nil
+	return isJudged && starts && config.Check(f.value(key)) != nil
+}
+
+// IsBelowBoundOfKafka3 reports whether the file is for Kafka 3, and a key is below a bound that Kafka 4 raised further.
+func (f *File) IsBelowBoundOfKafka3(key string) bool {
+	starts, isJudged := f.startsOnKafka3(key)
+	return isJudged && !starts
+}
+
+// startsOnKafka3 judges a number in a file for Kafka 3, if Kafka 4 raised the lowest value of its key.
+func (f *File) startsOnKafka3(key string) (starts, isJudged bool) {
+	n, err := strconv.ParseInt(f.value(key), 10, 32)
+	if err != nil || !f.IsBefore(4, 0) {
+		return false, false
+	}
+	switch key {
+	case "log.segment.bytes":
+		return n >= 14, true
+	case "num.replica.fetchers":
+		return true, n >= 0
+	case "metadata.log.segment.bytes":
+		// The metadata log needs 8 MiB, unless an internal config lowers that. A placeholder there counts as 0.
+		lowest, _ := strconv.ParseInt(cmp.Or(f.value("metadata.log.segment.min.bytes"), "8388608"), 10, 32)
+		fitsLog := n >= lowest || f.usesZooKeeper()
+		return n >= 12 && fitsLog, true
+	case "remote.log.manager.copier.thread.pool.size", "remote.log.manager.expiration.thread.pool.size":
+		isIgnored := f.IsBefore(3, 8)
+		selectsDefault := n == -1 && !f.IsBefore(3, 9)
+		return n >= 1 || isIgnored || selectsDefault, true
+	}
+	return false, false
 }

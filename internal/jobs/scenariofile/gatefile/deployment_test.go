@@ -50,6 +50,8 @@ const advertisesController = "advertised.listeners=INTERNAL://k:9092,CLIENTS://k
 func TestWhatOnlyAnOperatorOrAnImageRefusesIsAMistake(t *testing.T) {
 	t.Parallel()
 	const apps = "spec.kafka.listeners.apps.configuration."
+	const segment = "metadata.log.segment.bytes"
+	const pool = "remote.log.manager.copier.thread.pool.size"
 	for _, c := range []struct{ config, key string }{
 		{withListener("name: partner-feed, type: internal"), "spec.kafka.listeners.partner-feed.name"},
 		{withListener("name: Apps, type: internal"), "spec.kafka.listeners.Apps.name"},
@@ -67,6 +69,10 @@ func TestWhatOnlyAnOperatorOrAnImageRefusesIsAMistake(t *testing.T) {
 		{resource + "    jvmOptions: {-Xmx: 2g, -Xms: 2049m}\n", "heap"},
 		{composeOf("3.8.1", advertisesController), "advertised.listeners"},
 		{composeOf("4.2.0", "log.dirs=/data/a,"), "log.dirs"},
+		{composeOf("3.9.1", segment+"=1000"), segment},
+		{composeOf("3.9.1", segment+"=1000", "metadata.log.segment.min.bytes=1001"), segment},
+		{composeOf("3.9.1", pool+"=0"), pool},
+		{composeOf("3.8.1", pool+"=-1"), pool},
 	} {
 		p := newGate(t, c.config).plan()
 		if len(p.Mistakes) != 1 || p.Mistakes[0].Key != c.key || !p.Mistakes[0].Unchecked {
@@ -92,6 +98,10 @@ func TestWorkingDeploymentsPassTheirGates(t *testing.T) {
 		"a compacting broker":      "log.cleanup.policy=compact\n",
 		"a timer that 3.3 ignores": composeOf("3.3.2", "group.consumer.session.timeout.ms=30000"),
 	}
+	files["a default pool of 3.9"] = composeOf("3.9.1", "remote.log.manager.copier.thread.pool.size=-1")
+	files["a pool that 3.7 ignores"] = composeOf("3.7.2", "remote.log.manager.copier.thread.pool.size=0")
+	files["a small metadata segment of 3.9"] = composeOf("3.9.1",
+		"metadata.log.segment.bytes=1048576\nmetadata.log.segment.min.bytes=1048576")
 	files["only an advertised host"] = "services:\n  kafka:\n    image: wurstmeister/kafka\n    environment:\n" +
 		"      KAFKA_ADVERTISED_HOST_NAME: k.invalid\n      KAFKA_ZOOKEEPER_CONNECT: zk:2181\n"
 	for _, name := range slices.Sorted(maps.Keys(files)) {

@@ -31,6 +31,11 @@ func (c *checker) checkValues() {
 			c.refuse(e.Key, e.Err.Error(), c.overrideFor(e.Key))
 		}
 	}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if c.isFromFile(key) && c.file.IsBelowBoundOfKafka3(key) {
+			c.refuse(key, values[key]+" is too low, also for Kafka 3", emptied(key))
+		}
+	}
 }
 
 // hasAdvertisedAddresses reports whether the broker may advertise other addresses than those of its listeners.
