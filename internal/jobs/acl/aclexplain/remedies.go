@@ -2,8 +2,6 @@ package aclexplain
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
@@ -121,7 +119,7 @@ func (v adviser) offerPrefix(a *Answer, n *acltraffic.Need) {
 		alternative.Role = roles[0].Name
 	}
 	note := "the group's name looks generated, so the next start may be denied again: set a fixed group.id"
-	isNarrow := prefix != "" && !v.coversGroupOfOthers(prefix, n.Principal)
+	isNarrow := prefix != "" && !acltraffic.CoversNameOfOthers(v.setup.ACLs, n.Principal, n.Type, prefix)
 	if p := v.ProposePrefix(n, q, prefix); isNarrow && p.Refusal == nil {
 		alternative.Remedy = a.Logged.remedyOf(p.ACL)
 		a.Logged.PrefixFix = &alternative
@@ -131,17 +129,6 @@ func (v adviser) offerPrefix(a *Answer, n *acltraffic.Need) {
 		}
 	}
 	a.Notes = append(a.Notes, note)
-}
-
-// coversGroupOfOthers reports whether a prefix covers a group that another principal's ACL names or has the prefix of.
-// The users of one of Kafka's tools share its prefix.
-func (v adviser) coversGroupOfOthers(prefix, principal string) bool {
-	isOfTool := prefix == "console-consumer-" || prefix == "perf-consumer-"
-	return !isOfTool && slices.ContainsFunc(v.setup.ACLs, func(b acl.Binding) bool {
-		isOfOthers := b.Type == acl.Group && b.Principal != principal
-		overlaps := strings.HasPrefix(b.Name, prefix) || b.Kind == acl.Prefixed && strings.HasPrefix(prefix, b.Name)
-		return isOfOthers && overlaps
-	})
 }
 
 // noteSuccess says why a logged request succeeds today, and whether its client's next request would still be denied.

@@ -3,6 +3,10 @@ package acltraffic
 import (
 	"iter"
 	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
 // stem hides the generated parts of a group's name, which change when its application restarts.
@@ -32,6 +36,17 @@ func GeneratedPrefix(name string) (prefix string, isGenerated bool) {
 		return "", true
 	}
 	return prefix, true
+}
+
+// CoversNameOfOthers reports whether a prefix covers a name that another principal's ACL names or has the prefix of.
+// Topics are shared by design, and so is the prefix of the groups of one of Kafka's tools.
+func CoversNameOfOthers(acls []acl.Binding, principal string, kind acl.ResourceType, prefix string) bool {
+	isShared := kind == acl.Topic || toolGroup.MatchString(prefix+"0")
+	return !isShared && slices.ContainsFunc(acls, func(b acl.Binding) bool {
+		isOfOthers := b.Type == kind && b.Principal != principal
+		overlaps := strings.HasPrefix(b.Name, prefix) || b.Kind == acl.Prefixed && strings.HasPrefix(prefix, b.Name)
+		return isOfOthers && overlaps
+	})
 }
 
 // Successors returns the needs that replace n when its application generates new names, each with the logged name that

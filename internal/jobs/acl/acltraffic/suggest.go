@@ -70,6 +70,7 @@ func Suggest(t *Traffic, setup *aclsource.Setup, o Options) (*Suggestion, error)
 	}
 	s.Fails = slices.ContainsFunc(s.refused, func(n Need) bool { return s.Met(&n) != Allowed })
 	s.Gaps = t.gaps(s.levelAdvice(setup))
+	s.remarkOnNames(setup.ACLs)
 	s.remarkOnNextRequests()
 	s.remarkOnCoverage()
 	if !setup.Version.Known && acl.CountCIDR(s.ACLs) > 0 {
@@ -316,22 +317,35 @@ func (s *suggester) remarkOnACL(n *Need, p Proposal) {
 	case n.anyTopic && !s.before28:
 		s.Warnings.Add(n.Principal, "", "it started a producer, but the logs have none of its records: add WRITE on its topics")
 	}
-	if p.ACL.Kind == acl.Literal {
-		s.remarkOnName(p.ACL)
-	}
 	if n.Rule == "DefaultAllow" {
 		s.Notes.Add("", "the log shows "+aclsource.AllowEveryoneKey+"=true", "the first ACL on a resource closes it to all other principals")
 	}
 }
 
-// remarkOnName points out a name that looks generated, with the flag that covers its successors.
-func (s *suggester) remarkOnName(b acl.Binding) {
-	prefix, isGenerated := GeneratedPrefix(b.Name)
-	switch {
-	case !isGenerated:
-	case prefix == "":
-		s.Notes.Add(b.Principal, b.Name, "these names look generated; if they change, configure a fixed name or prefix")
-	default:
+// remarkOnNames points out the names that look generated, each with the flag that covers its successors, unless that
+// also covers a name of another principal.
+func (s *suggester) remarkOnNames(existing []acl.Binding) {
+	all := slices.Concat(existing, s.ACLs)
+	type grant struct {
+		principal string
+		kind      acl.ResourceType
+		prefix    string
+	}
+	isNarrow := map[grant]bool{}
+	for _, b := range s.ACLs {
+		prefix, isGenerated := GeneratedPrefix(b.Name)
+		if b.Kind != acl.Literal || !isGenerated {
+			continue
+		}
+		g := grant{b.Principal, b.Type, prefix}
+		if _, isKnown := isNarrow[g]; !isKnown {
+			isNarrow[g] = prefix != "" && !CoversNameOfOthers(all, b.Principal, b.Type, prefix)
+		}
+		if !isNarrow[g] {
+			s.Notes.Add(b.Principal, b.Name, "these names look generated; if they change, configure a fixed name or "+
+				"a prefix that no other principal uses")
+			continue
+		}
 		kind := strings.ReplaceAll(strings.ToLower(b.Type.String()), "_", "-")
 		flag := "--prefix " + textfmt.ShellQuote(kind+":"+prefix)
 		s.Notes.Add(b.Principal, flag+" for "+b.Name, "these names look generated; if they change, give a prefix")

@@ -64,6 +64,31 @@ func TestSuggestGrantsMinimalPermissions(t *testing.T) {
 	f("READ GROUP:console-consumer-4711", "look generated", "JoinGroup READ Group:console-consumer-4711")
 }
 
+func TestSuggestOffersNoPrefixThatCoversANameOfAnotherPrincipal(t *testing.T) {
+	const ofBob = " DefaultAllow 10.0.0.7 User:bob"
+	for _, c := range []struct {
+		own, other string
+		isOffered  bool
+	}{
+		{"JoinGroup READ Group:pay-20241", "JoinGroup READ Group:pay-settlement", false},
+		{"JoinGroup READ Group:pay-20241", "JoinGroup READ Group:shop", true},
+		{"JoinGroup READ Group:pay-20241", "Fetch READ Topic:pay-settlement", true},
+		{"JoinGroup READ Group:console-consumer-1", "JoinGroup READ Group:console-consumer-2", true},
+		{"EndTxn WRITE TransactionalId:pay-20241", "EndTxn WRITE TransactionalId:pay-settlement", false},
+		{"Produce WRITE Topic:pay-20241", "Fetch READ Topic:pay-20241", true},
+	} {
+		for _, entries := range [][]string{{c.own, c.other + ofBob}, {c.other + ofBob, c.own}} {
+			s, err := Suggest(logOf(t, entries...), setupOf(t, "", ""), Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if notes := fmt.Sprint(s.Notes.Lines()); strings.Contains(notes, "--prefix ") != c.isOffered {
+				t.Errorf("Suggest(%q) notes %s, want a prefix = %v", entries, notes, c.isOffered)
+			}
+		}
+	}
+}
+
 func TestSuggestFollowsItsOptions(t *testing.T) {
 	const write = "Produce WRITE Topic:t DefaultAllow "
 	hosts := []string{write + "10.0.0.7", write + "10.0.0.8", write + "2001:db8:0:0:0:0:0:7"}
