@@ -127,10 +127,10 @@ func isProperty(key, before, name, rest string) bool {
 		return secretEnding.MatchString(name)
 	case holdsSubjects.MatchString(key) && !strings.HasSuffix(strings.TrimSpace(before), ";"):
 		return isNamedAsSecret || isAssigned && !attribute.MatchString(name)
-	case endsEntry(before):
+	case endsEntry(before), unicode.IsSpace(last):
 		return isNamedAsSecret || isAssigned || strings.Contains(name, ".")
 	}
-	return isNamedAsSecret
+	return isNamedAsSecret || isAssigned && strings.Contains(name, ".") // inside a path or a URL
 }
 
 // endsEntry reports whether an entry of a list begins after a text.

@@ -43,7 +43,7 @@ func TestAJoinedPropertyIsCutWhateverItsName(t *testing.T) {
 	for _, line := range []string{
 		"max.connections.per.ip.overrides=10.0.0.1:5,", "super.users=User:a;", "super.users=User:a",
 		"advertised.listeners=PLAINTEXT://a:9092, ",
-		"log.dirs=/a,", "log.dirs=", "zookeeper.connect=z:2181,", "max.connections=5",
+		"log.dirs=/a,", "log.dirs=/a ", "log.dirs=", "zookeeper.connect=z:2181,", "max.connections=5",
 	} {
 		for _, rest := range []string{
 			"a.header=MARKER", "a.header:MARKER", "a.header MARKER", "a.header : Bearer MARKER", "DB_PW=MARKER", "pw = MARKER",
@@ -59,6 +59,21 @@ func TestAJoinedPropertyIsCutWhateverItsName(t *testing.T) {
 			if shown := fmt.Sprint(config, err, file.Settings[key].Value); strings.Contains(shown, "MARKER") {
 				t.Errorf("%q after %s is shown: %s", rest, line, shown)
 			}
+		}
+	}
+}
+
+func TestAPropertyThatIsJoinedToAPathIsRefused(t *testing.T) {
+	t.Parallel()
+	for _, end := range []string{"/", " "} {
+		text := "log.dirs=/var/lib/kafka" + end + "\\\nlog.retention.hours=24\n"
+		file, err := serverconfig.Parse("f", []byte(text), serverconfig.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		file.CutJoinedSecrets()
+		if joined := file.Joined(); len(joined) != 1 || joined[0].Key != "log.dirs" {
+			t.Errorf("joined = %v, want log.dirs of %q", joined, text)
 		}
 	}
 }
