@@ -1,6 +1,7 @@
 package serverconfig
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -138,15 +139,19 @@ func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
 	}
 }
 
+// heapTemplate matches a size of the heap, also as a variable's default, and a variable that may have one.
+var heapTemplate = regexp.MustCompile(`\A["']?(\$\{\.\.\.:?[-+])*(-Xm[sx]|-XX:MaxHeapSize=|\$\{\.\.\.\})`)
+
 // heapVariable returns the size of an option -Xmx as a variable. The other options of v may have variables of their
 // own.
 func heapVariable(v container.Variable, option, size string) container.Variable {
-	switch {
-	case v.Template == "", slices.Contains(strings.Fields(v.Template), option):
+	templates := strings.Fields(v.Template)
+	if v.Template == "" || slices.Contains(templates, option) {
 		v.Template = ""
 		v.FromDotEnv = false
-	case v.Name != "KAFKA_HEAP_OPTS": // its other options may have secrets
-		v.Template = container.Placeholder
+	} else { // the other options may have secrets
+		templates = slices.DeleteFunc(templates, func(text string) bool { return !heapTemplate.MatchString(text) })
+		v.Template = cmp.Or(strings.Join(templates, " "), container.Placeholder)
 	}
 	v.Name = "-Xmx"
 	v.Value = size

@@ -113,7 +113,7 @@ func TestTheTextAroundAVariableOfDotEnvIsCompared(t *testing.T) {
 	g := &gate{t: t, dir: t.TempDir()}
 	g.write(".env", "HOST=MARKER\nPORT=9094\nHEAP=1g\nBYTES=5000\n")
 	properties := edited(healthy, "advertised.listeners=INTERNAL://$HOST:9092,CLIENTS://k:${PORT:-9094}",
-		"heap.opts=-Xms${LOW:-1m} -Xmx${HEAP:-2g}\nmessage.max.bytes=${BYTES}")
+		"heap.opts=-Xms${LOW:-1m} -Xmx${HEAP:-2g} -Ddb.pin=MARKER\nmessage.max.bytes=${BYTES}")
 	compose := "services:\n" + service("kafka1", properties, `ports: ["${PORT}:9094"]`)
 	g.init(compose)
 	if strings.Contains(g.record(), "MARKER") || len(g.Notes) != 1 {
@@ -131,6 +131,8 @@ func TestTheTextAroundAVariableOfDotEnvIsCompared(t *testing.T) {
 	g.write("config", strings.Replace(compose, `$HOST`, `${HOST:-localhost}`, 1))
 	g.expectDifferences("advertised.listeners changed " +
 		"INTERNAL://${...}:9092,CLIENTS://k:${...:-9094}>INTERNAL://${...:-localhost}:9092,CLIENTS://k:${...:-9094}")
+	g.write("config", strings.Replace(compose, `${HEAP:-2g}`, `${HEAP:-3g} -Dpassword=x`, 1))
+	g.expectDifferences("heap changed -Xms${...:-1m} -Xmx${...:-2g}>3g")
 	g.write("config", strings.Replace(compose, `${HEAP:-2g}`, `64m`, 1))
 	g.expectDifferences("heap changed -Xms${...:-1m} -Xmx${...:-2g}>64m")
 	g.write("config", strings.Replace(compose, `${HEAP:-2g}`, `${HEAP:-2g} -Xmx${OTHER:-16m}`, 1))
