@@ -2,6 +2,7 @@ package acltraffic
 
 import (
 	"iter"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -47,6 +48,22 @@ func CoversNameOfOthers(acls []acl.Binding, principal string, kind acl.ResourceT
 		overlaps := strings.HasPrefix(b.Name, prefix) || b.Kind == acl.Prefixed && strings.HasPrefix(prefix, b.Name)
 		return isOfOthers && overlaps
 	})
+}
+
+// usedNames returns the groups and transactional IDs that each principal has used, with or without an ACL of its own.
+func (t *Traffic) usedNames() []acl.Binding {
+	used := map[acl.Binding]bool{}
+	for _, s := range t.allowed() {
+		isOwned := s.Type == acl.Group || s.Type == acl.TransactionalID
+		if !isOwned || s.Operation == acl.Describe { // a monitor describes those of others
+			continue
+		}
+		for c := range s.Checks() {
+			pattern := acl.Pattern{Type: s.Type, Name: c.Name, Kind: acl.Literal}
+			used[acl.Binding{Pattern: pattern, Principal: s.Principal}] = true
+		}
+	}
+	return slices.Collect(maps.Keys(used))
 }
 
 // Successors returns the needs that replace n when its application generates new names, each with the logged name that

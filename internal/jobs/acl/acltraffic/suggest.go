@@ -325,7 +325,7 @@ func (s *suggester) remarkOnACL(n *Need, p Proposal) {
 // remarkOnNames points out the names that look generated, each with the flag that covers its successors, unless that
 // also covers a name of another principal.
 func (s *suggester) remarkOnNames(existing []acl.Binding) {
-	all := slices.Concat(existing, s.ACLs)
+	all := slices.Concat(existing, s.ACLs, s.traffic.usedNames())
 	type grant struct {
 		principal string
 		kind      acl.ResourceType

@@ -77,8 +77,9 @@ func TestSuggestOffersNoPrefixThatCoversANameOfAnotherPrincipal(t *testing.T) {
 		{"EndTxn WRITE TransactionalId:pay-20241", "EndTxn WRITE TransactionalId:pay-settlement", false},
 		{"Produce WRITE Topic:pay-20241", "Fetch READ Topic:pay-20241", true},
 	} {
-		for _, entries := range [][]string{{c.own, c.other + ofBob}, {c.other + ofBob, c.own}} {
-			s, err := Suggest(logOf(t, entries...), setupOf(t, "", ""), Options{})
+		for _, o := range []Options{{}, {Principals: []string{"User:ann"}}} {
+			entries := []string{c.own, c.other + ofBob}
+			s, err := Suggest(logOf(t, entries...), setupOf(t, "", ""), o)
 			if err != nil {
 				t.Fatal(err)
 			}
