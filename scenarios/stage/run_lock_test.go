@@ -10,6 +10,7 @@ import (
 )
 
 func TestWaitForRunLockCanBeCanceled(t *testing.T) {
+	t.Setenv(WaitVariable, "")
 	t.Setenv("TMPDIR", t.TempDir())
 	release, err := TakeTurn(t.Context(), nil)
 	if err != nil {
