@@ -67,6 +67,8 @@ var (
 	// harmlessField changes nothing for clients.
 	harmlessField = regexp.MustCompile(anyPath(`configuration\.(bootstrap|brokers\.\w+)\.labels`,
 		`configuration\.(perBrokerLabelsTemplate|finalizers)`, `\w+Service\.metadata\.labels`))
+	// sectionField only holds other fields, so an empty one is the same as none.
+	sectionField = regexp.MustCompile(anyPath(`configuration(\.bootstrap)?`, `\w+Service(\.metadata)?`))
 	// configField is among the settings, as Kafka's config.
 	configField = regexp.MustCompile(anyPath(`name|port|tls|superUsers|authorizerClass`,
 		`configuration\.(maxConnections|maxConnectionCreationRate)`))
@@ -133,7 +135,10 @@ func (r *fieldReader) read(prefix, path string, written yaml.Node) {
 		return
 	}
 	if text, isValue := r.valueText(n); isValue {
-		r.add(prefix, path, text, written)
+		isEmptySection := n.Kind == yaml.MappingNode && sectionField.MatchString(path)
+		if !isEmptySection {
+			r.add(prefix, path, text, written)
+		}
 		return
 	}
 	children := r.children(n)

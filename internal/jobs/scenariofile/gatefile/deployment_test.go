@@ -236,6 +236,22 @@ func TestEquivalentSpellingsOfADeploymentMakeNoDifference(t *testing.T) {
 	}
 }
 
+func TestAnEmptySectionIsTheSameAsNoneOrOneWithOnlyLabels(t *testing.T) {
+	t.Parallel()
+	with := func(configuration, service string) string {
+		return withListener("name: apps, type: nodeport"+configuration) + "    template: {" + service + "}\n"
+	}
+	g := newGate(t, with("", ""))
+	for _, config := range []string{
+		with(", configuration: {}", "perPodService: {}"),
+		with(", configuration: {bootstrap: {}}", "perPodService: {metadata: {}}"),
+		with(", configuration: {bootstrap: {labels: {a: b}}}", "perPodService: {metadata: {labels: {a: b}}}"),
+	} {
+		g.write("config", config)
+		g.expectNothingUnchecked()
+	}
+}
+
 func TestAnEndlessFieldIsComparedWithTheWholeFile(t *testing.T) {
 	t.Parallel()
 	config := withListener("name: apps, type: internal, x: &a {l: *a, r: *a, password: MARKER}")
