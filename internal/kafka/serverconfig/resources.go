@@ -150,7 +150,9 @@ func heapVariable(v container.Variable, option, size string) container.Variable 
 		v.Template = ""
 		v.FromDotEnv = false
 	} else { // the other options may have secrets
-		templates = slices.DeleteFunc(templates, func(text string) bool { return !heapTemplate.MatchString(text) })
+		templates = slices.DeleteFunc(templates, func(text string) bool {
+			return !heapTemplate.MatchString(text) || strings.Contains(text, "-D")
+		})
 		v.Template = cmp.Or(strings.Join(templates, " "), container.Placeholder)
 	}
 	v.Name = "-Xmx"

@@ -111,9 +111,9 @@ func TestAnyAcceptsEveryValueButNotARemoval(t *testing.T) {
 func TestTheTextAroundAVariableOfDotEnvIsCompared(t *testing.T) {
 	t.Parallel()
 	g := &gate{t: t, dir: t.TempDir()}
-	g.write(".env", "HOST=MARKER\nPORT=9094\nHEAP=1g\nBYTES=5000\n")
+	g.write(".env", "HOST=MARKER\nPORT=9094\nHEAP=1g\nBYTES=5000\nMORE=\n")
 	properties := edited(healthy, "advertised.listeners=INTERNAL://$HOST:9092,CLIENTS://k:${PORT:-9094}",
-		"heap.opts=-Xms${LOW:-1m} -Xmx${HEAP:-2g} -Ddb.pin=MARKER\nmessage.max.bytes=${BYTES}")
+		"heap.opts=-Xms${LOW:-1m} -Xmx${HEAP:-2g} -Ddb.pin=MARKER ${MORE}-Dpin=MARKER\nmessage.max.bytes=${BYTES}")
 	compose := "services:\n" + service("kafka1", properties, `ports: ["${PORT}:9094"]`)
 	g.init(compose)
 	if strings.Contains(g.record(), "MARKER") || len(g.Notes) != 1 {
