@@ -108,19 +108,32 @@ func strimziFields(name, text string, resource yaml.Node) map[string]*Field {
 	}
 	kafka := r.get(resource, "spec", "kafka")
 	r.read(kafkaPrefix+"authorization.", "", r.get(kafka, "authorization"))
-	for _, service := range []string{"externalBootstrapService", "perPodService"} {
-		r.read(kafkaPrefix+"template.", service, r.get(kafka, "template", service))
-	}
+	r.readService(kafkaPrefix+"template.", "externalBootstrapService", r.get(kafka, "template"))
+	hasSharedFields := r.readService(kafkaPrefix+"template.", "perPodService", r.get(kafka, "template"))
 	lenient := &strimzi{name: name} // another cluster's pool may be a template
 	for _, pool := range lenient.poolsOf(text, resource) {
 		prefix := poolPrefix + lenient.get(*pool, "metadata", "name").Value + ".template."
-		r.read(prefix, "perPodService", lenient.get(*pool, "spec", "template", "perPodService"))
+		template := lenient.get(*pool, "spec", "template")
+		if template.Kind != yaml.MappingNode {
+			continue
+		}
+		hasOwnFields := r.readService(prefix, "perPodService", template)
+		if hasSharedFields && !hasOwnFields { // a pool's template replaces the whole one of spec.kafka
+			r.add(prefix, "perPodService", "{}", template)
+		}
 	}
 	if r.err != nil {
 		whole := &Field{Setting: Setting{Value: text, Where: r.where(resource)}, Kind: ReferenceField}
 		return map[string]*Field{kafkaPrefix + "unreadable": whole}
 	}
 	return r.found
+}
+
+// readService adds the fields of a service in a template, and reports whether it has any.
+func (r *fieldReader) readService(prefix, service string, template yaml.Node) bool {
+	before := len(r.found)
+	r.read(prefix, service, r.get(template, service))
+	return len(r.found) > before
 }
 
 // read adds the fields at and below a node. Their keys are prefix and their paths.

@@ -252,6 +252,21 @@ func TestAnEmptySectionIsTheSameAsNoneOrOneWithOnlyLabels(t *testing.T) {
 	}
 }
 
+func TestAPoolsTemplateThatReplacesTheAnnotationsOfServicesIsADifference(t *testing.T) {
+	t.Parallel()
+	const shared = "    template: {perPodService: {metadata: {annotations: {internal: 'true'}}}}\n"
+	const pool = "---\napiVersion: kafka.strimzi.io/v1\nkind: KafkaNodePool\n" +
+		"metadata: {name: p, labels: {strimzi.io/cluster: shop}}\nspec:\n  roles: [broker]\n  replicas: 3\n"
+	withAnnotations := newGate(t, resource+shared+pool)
+	without := newGate(t, resource+pool)
+	for _, template := range []string{"{}", "{pod: {}}", "{perPodService: {}}", "{perPodService: {metadata: {labels: {a: b}}}}"} {
+		withAnnotations.write("config", resource+shared+pool+"  template: "+template+"\n")
+		withAnnotations.expectDifferences("KafkaNodePool.p.template.perPodService added >{}")
+		without.write("config", resource+pool+"  template: "+template+"\n")
+		without.expectNothingUnchecked()
+	}
+}
+
 func TestAnEndlessFieldIsComparedWithTheWholeFile(t *testing.T) {
 	t.Parallel()
 	config := withListener("name: apps, type: internal, x: &a {l: *a, r: *a, password: MARKER}")
