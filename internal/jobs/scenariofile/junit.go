@@ -33,7 +33,7 @@ func (r *Result) cases(spec *report.Spec) []report.Case {
 	}
 	if len(all) == 0 || r.Steps[len(all)-1].Outcome != r.Outcome {
 		name := "lab"
-		if r.isRefusedByStrict {
+		if r.isOnlyUnchecked {
 			name = "unchecked"
 		}
 		all = append(all, r.newCase(name, r.Outcome, r.Message))

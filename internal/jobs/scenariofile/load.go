@@ -28,8 +28,6 @@ type Options struct {
 	Set configset.Run
 	// Real runs every app group with its library, as if it had real: true.
 	Real bool
-	// Strict makes a run inconclusive if it leaves something in [Result.Unchecked].
-	Strict bool
 
 	realGroups []string // these app groups run their libraries, even without Real
 }

@@ -48,11 +48,11 @@ type Result struct {
 	// Vars holds the values of --var that the file declares, with secrets hidden.
 	Vars map[string]string `json:"vars,omitempty"`
 
-	label             configset.Set // the compared variables and configs
-	settings          string        // label or, without a comparison, all Vars and Configs
-	interrupted       bool
-	isRefusedByStrict bool     // all steps passed, but something is unchecked
-	stepNames         []string // the names of all steps in the file
+	label           configset.Set // the compared variables and configs
+	settings        string        // label or, without a comparison, all Vars and Configs
+	interrupted     bool
+	isOnlyUnchecked bool     // all steps passed, but something is unchecked
+	stepNames       []string // the names of all steps in the file
 }
 
 // Title is the name of the scenario's spec.

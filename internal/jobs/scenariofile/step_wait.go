@@ -200,7 +200,7 @@ func (r *run) awaitBeforeDisconnect(ctx context.Context, s *plan.Step) error {
 // awaitFlight waits for the clients in flight of some groups that are about to end, or of all if groups is nil. It
 // returns a description of those that were in flight at first.
 func (r *run) awaitFlight(ctx context.Context, groups []string, progress func(string)) (awaited string, err error) {
-	ending := r.ledger.BeginEnding(groups, r.options.Strict)
+	ending := r.ledger.BeginEnding(groups)
 	defer ending.Close()
 	if awaited = ending.Awaited(); awaited == "" {
 		return "", nil

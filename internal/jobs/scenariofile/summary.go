@@ -54,6 +54,11 @@ func Summarize(scenarios []*Scenario, r *report.Report, dir string) *Summary {
 	return s
 }
 
+// AllStepsPassed reports whether each scenario has passed, or is inconclusive only because it left something unchecked.
+func (s *Summary) AllStepsPassed() bool {
+	return !slices.ContainsFunc(s.Scenarios, func(r *Result) bool { return r.Outcome != verdict.Passed && !r.isOnlyUnchecked })
+}
+
 // SpecIn returns the scenario's spec, or nil if it did not run. After [Summarize], each scenario has one.
 func (r *Result) SpecIn(specs []report.Spec) *report.Spec {
 	if i := slices.IndexFunc(specs, func(s report.Spec) bool { return s.Name == report.Clean(r.Title()) }); i >= 0 {

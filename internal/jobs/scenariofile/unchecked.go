@@ -11,7 +11,7 @@ import (
 )
 
 // finish returns the outcome of a run whose steps have all passed. It lists what they have left unchecked, which makes
-// the run inconclusive under [Options.Strict].
+// the run inconclusive.
 func (r *run) finish(ctx context.Context) (verdict.Outcome, string) {
 	unread := r.groups().UnreadPartitions() // before the wait, in which a session could time out
 	if err := r.awaitEvidence(ctx); err != nil {
@@ -19,11 +19,11 @@ func (r *run) finish(ctx context.Context) (verdict.Outcome, string) {
 	}
 	r.Result.Unchecked = slices.Concat(r.ledger.Unchecked(), r.clients.unstarted(), unread, r.plan.Unapplied)
 	r.Result.AfterLastChange = r.ledger.Reach()
-	if !r.options.Strict || len(r.Result.Unchecked) == 0 {
+	if len(r.Result.Unchecked) == 0 {
 		return verdict.Passed, ""
 	}
-	r.Result.isRefusedByStrict = true
-	heading := r.Result.File + ": all steps passed, but --strict requires that everything is checked:"
+	r.Result.isOnlyUnchecked = true
+	heading := r.Result.File + ": all steps passed, but not everything was checked:"
 	return verdict.Inconclusive, strings.Join(append([]string{heading}, r.Result.Unchecked...), "\nnot checked: ")
 }
 

@@ -104,6 +104,9 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	if interrupted := runner.Verdict(r); errors.Is(interrupted, runner.ErrInterrupted) {
 		return "", interrupted
 	}
+	if !o.strict && summary.AllStepsPassed() {
+		return verdict.Passed, err
+	}
 	return summary.Outcome, err
 }
 
@@ -156,7 +159,7 @@ func (o *runOptions) load(env cli.Env, files []string, target *stage.Product) ([
 	var problems []error
 	for i := range variants {
 		for _, run := range set.Runs() {
-			options := scenariofile.Options{Target: target, Implemented: kips, Set: run, Real: o.real, Strict: o.strict}
+			options := scenariofile.Options{Target: target, Implemented: kips, Set: run, Real: o.real}
 			s, err := scenariofile.New(&variants[i], options)
 			if err != nil {
 				problems = append(problems, variants[i].Explain(err))
@@ -188,9 +191,6 @@ func (o *runOptions) rerunFile(result *scenariofile.Result, r *report.Report, fl
 	}
 	if o.real {
 		words = append(words, "--real")
-	}
-	if o.strict {
-		words = append(words, "--strict")
 	}
 	if flags.Changed("target") {
 		words = append(words, "--target", textfmt.ShellQuote(o.rerunTarget()))

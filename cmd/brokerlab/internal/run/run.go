@@ -72,9 +72,9 @@ A FILE is a scenario file: a lab file with the keys clients and steps (docs/scen
 table compares the runs. Other keys apply to every run. --var sets a variable that the file declares in vars, and compares
 repeated values in the same way.
 
-Use --strict if a scenario gates a change. Open connections can hide a harmful change, so a file can end before its clients
-have met it. The run then lists it as not checked and names the step to add, as it does for denied or failed records that no
-condition expects. With --strict it also exits 2. A pass covers only the time that the clients ran.
+A file passes only if everything was checked. Open connections can hide a harmful change, so a file can end before its clients
+have met it. The run is then inconclusive, and prints the steps to add. So it does for clients that were kept out, and for
+denied or failed records, if no condition expects that. A pass covers only the time that the clients ran.
 
 Without an argument, all suites run. A KIP is kip-1329 (connection listing), kip-1276 (CIDR ACLs), kip-1015 (TLS
 connection limit) or kip-1324 (config push). It selects the specs that show the statements of that proposal.
@@ -111,13 +111,13 @@ the run starts. If a worker dies, the spec fails and names it.
 Exit status for suites: 0 no spec failed and at least one passed; 1 a spec failed; 2 every spec was skipped, the machine
 could not build a lab or was too small for a spec, or the run was interrupted; 3 specs passed and none failed, but some
 were skipped because a kernel feature is missing or needs root. For files: 0 all passed; 1 one
-failed; 2 one is invalid or inconclusive, as when --strict asks for the review of a changed value.`,
+failed; 2 one is invalid or inconclusive, as when something is not checked.`,
 		Example: `  # Write a gate, a scenario for your broker's config, and run it after each change
   brokerlab lab init --properties server.properties -o gate.yaml
-  brokerlab run gate.yaml --strict
+  brokerlab run gate.yaml
   # Before a deployment, run it on Apache Kafka, which applies all of its own validation
   brokerlab kafka fetch 4.4
-  brokerlab run gate.yaml --strict --target kafka --report report
+  brokerlab run gate.yaml --target kafka --report report
   # Compare two values of a config in a known incident
   brokerlab lab init --example reconnect-storm
   sudo brokerlab run reconnect-storm.yaml --set num.network.threads=1 --set num.network.threads=4
@@ -173,7 +173,7 @@ failed; 2 one is invalid or inconclusive, as when --strict asks for the review o
 	f.StringArrayVar(&o.set, "set", nil, "run scenario files with this broker config, as `KEY=VALUE`; repeat a key to compare its values")
 	f.StringArrayVar(&o.vars, "var", nil, "set a variable of scenario files, as `NAME=VALUE`; repeat a name to compare its values")
 	f.BoolVar(&o.real, "real", false, "run the app groups of scenario files with the real client libraries, instead of models")
-	f.BoolVar(&o.strict, "strict", false, "exit 2 if something of a scenario file is not checked, such as a change that no client has met")
+	f.BoolVar(&o.strict, "strict", true, "exit 2 if a scenario file leaves something unchecked; --strict=false exits 0 then, for trying things out")
 	f.StringVar(&o.wait, "wait", "forever", "wait at most this `TIME` for another run, such as 5m, then exit 2; no: run at the same time")
 	o.ui.addFlags(f)
 	cli.AddFormat(c, &o.format)
@@ -371,8 +371,8 @@ func (o *runOptions) fileOnlyFlag() string {
 		return "--var needs a scenario file"
 	case o.real:
 		return "--real needs a scenario file with app groups"
-	case o.strict:
-		return "--strict needs a scenario file"
+	case !o.strict:
+		return "--strict=false needs a scenario file"
 	}
 	return ""
 }

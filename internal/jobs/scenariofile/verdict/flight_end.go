@@ -12,17 +12,15 @@ import (
 
 // Ending is the wait before groups are disconnected. It lies between two steps, so no condition covers it.
 type Ending struct {
-	ledger        *Ledger
-	groups        []string // nil for all
-	withResponses bool
+	ledger *Ledger
+	groups []string // nil for all
 }
 
-// BeginEnding begins the wait before some groups end, or all if groups is nil. It includes their first responses only
-// if withResponses is set.
-func (l *Ledger) BeginEnding(groups []string, withResponses bool) *Ending {
+// BeginEnding begins the wait before some groups end, or all if groups is nil.
+func (l *Ledger) BeginEnding(groups []string) *Ending {
 	l.waitEnd = time.Now()
 	l.betweenSteps = Tallies{}
-	return &Ending{ledger: l, groups: groups, withResponses: withResponses}
+	return &Ending{ledger: l, groups: groups}
 }
 
 // ending returns the running groups that are about to end.
@@ -32,26 +30,17 @@ func (e *Ending) ending() Groups {
 	})
 }
 
-func (e *Ending) inFlight(g *Group) int {
-	if e.withResponses {
-		return g.flight.total()
-	}
-	return g.flight.arriving()
-}
-
 // Awaited describes the clients that are in flight at the latest reading, or returns "".
-func (e *Ending) Awaited() string { return e.ending().describeFlights(e.inFlight) }
+func (e *Ending) Awaited() string {
+	return e.ending().describeFlights(func(g *Group) int { return g.flight.total() })
+}
 
 // Close records the clients that are still in flight, and those whose first request has had no response. They are
 // unchecked, unless their group connects again.
 func (e *Ending) Close() {
 	l := e.ledger
 	for _, g := range e.ending() {
-		n := e.inFlight(g)
-		if e.withResponses {
-			n = max(n, l.ignoredClients(g))
-		}
-		l.history(g.Spec.Name).service.withoutOutcome = n
+		l.history(g.Spec.Name).service.withoutOutcome = max(g.flight.total(), l.ignoredClients(g))
 	}
 }
 

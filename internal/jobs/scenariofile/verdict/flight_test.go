@@ -267,17 +267,15 @@ func TestClientsWithoutAnOutcomeWhenTheEndStopsWaitingAreUnchecked(t *testing.T)
 	for name, c := range map[string]struct {
 		group     string
 		tally     *fleet.Tally
-		isStrict  bool
 		unchecked int
 	}{
-		"connecting":                  {"", tallyOf(0, 0), false, 1},
-		"without a response":          {producer, unanswered(), true, 1},
-		"the same, without --strict":  {producer, unanswered(), false, 0},
-		"its request is not due":      {producer + ", every: 1h", unanswered(), true, 0},
-		"its only request is ignored": {producer + ", every: 1h", unanswered(time.Minute), true, 1},
+		"connecting":                  {"", tallyOf(0, 0), 1},
+		"without a response":          {producer, unanswered(), 1},
+		"its request is not due":      {producer + ", every: 1h", unanswered(), 0},
+		"its only request is ignored": {producer + ", every: 1h", unanswered(time.Minute), 1},
 	} {
 		l := ledgerInFlight(t, c.group, afterUntil, topology.Link{}, c.tally)
-		l.BeginEnding([]string{"a"}, c.isStrict).Close()
+		l.BeginEnding([]string{"a"}).Close()
 		if got := l.Groups()[0].unexpectedlyUnserved(); len(got) != c.unchecked {
 			t.Errorf("%s: unchecked = %q, want %d entries", name, got, c.unchecked)
 		}
@@ -309,7 +307,7 @@ func TestTheClientsThatAreLeftWhenARampIsOverAreAQueue(t *testing.T) {
 
 func TestOnlyDropsCountInTheStepAfterTheWaitForADisconnect(t *testing.T) {
 	l := ledgerAfter(t, producer, "{disconnect: a}", "x")
-	l.BeginEnding([]string{"a"}, true)
+	l.BeginEnding([]string{"a"})
 	l.Add(Tallies{"a": periodOf('x')}, time.Now())
 	l.Add(Tallies{"a": periodOf('k')}, time.Now())
 	l.Begin(&l.plan.Steps[1])

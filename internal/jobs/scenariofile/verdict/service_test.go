@@ -44,7 +44,7 @@ func TestClientsAndApplicationsThatAreNotServedAtTheEndAreUnchecked(t *testing.T
 func TestARunWaitsForClientsThatHaveJustBegunToConnect(t *testing.T) {
 	for next, unchecked := range map[rune]int{'s': 0, 'k': 1} {
 		l := ledgerAfter(t, producer, "{for: 1s}", "sw")
-		ending := l.BeginEnding(nil, false)
+		ending := l.BeginEnding(nil)
 		if ending.Awaited() == "" {
 			t.Fatal("the end awaits nobody, want a wait")
 		}
