@@ -57,7 +57,7 @@ func expectPrograms(t *testing.T, cases map[string]programCase) {
 	}
 }
 
-func TestANamedProgramDecidesTheVerdict(t *testing.T) {
+func TestAProgramDecidesTheVerdict(t *testing.T) {
 	t.Parallel()
 	expectPrograms(t, map[string]programCase{
 		"behind a shell and a pipe": {
@@ -66,6 +66,11 @@ func TestANamedProgramDecidesTheVerdict(t *testing.T) {
 			[]string{"stop app.status: expected = 0, observed 12", "observed no such line", "| lost 12 records"},
 		},
 		"at the end": {"", startApp("exec sh app.sh 1") + awaitReady, 1, []string{"s.yaml:4:9: end app.status: expected = 0, observed 1", "| lost 1 records"}},
+		"without a name": {
+			"", strings.Replace(startApp("sh app.sh 1; true"), "name: app, ", "", 1) + awaitReady,
+			1,
+			[]string{"end status: expected = 0, observed 1", "| lost 1 records"},
+		},
 		"expected status": {
 			"", startApp("exit 4") + "  - {await: app, status: 4}\n  - {exec: {in: dc, cmd: 'echo hi; exit 2'}, status: 2, output: ^hi$}\n",
 			0,
@@ -79,11 +84,6 @@ func TestEachWayThatAProgramEndsIsJudged(t *testing.T) {
 	kit.Long(t, "it builds a lab for each case")
 	const stop = "  - stop: app\n"
 	expectPrograms(t, map[string]programCase{
-		"unnamed": {
-			"", strings.Replace(startApp("sh app.sh 1; true"), "name: app, ", "", 1) + awaitReady,
-			0,
-			[]string{"warning: the program of line 4 did not stop normally (exit status 1)", "| lost 1 records"},
-		},
 		"name used again": {
 			"", startApp("sleep 60; true") + stop + startApp("sh app.sh 3; true") + awaitReady + "  - {stop: app, status: 3, output: ^lost 3}\n",
 			0,
@@ -105,8 +105,13 @@ func TestEachWayThatAProgramEndsIsJudged(t *testing.T) {
 		"another failure": {
 			"", startApp("echo hello; touch ready; sleep 60") + awaitReady + "  - exec: {in: dc, cmd: 'false'}\n", 1, []string{"| hello"},
 		},
-		"node":           {"sh app.sh 1; true", awaitReady + "  - {stop: lb, status: 0}\n", 1, []string{"lb.status: expected = 0, observed 1", "| lost 1 records"}},
-		"unchecked node": {"exec sh app.sh 1", awaitReady + "  - stop: lb\n", 0, []string{"warning: the node lb did not stop normally"}},
+		"node":                  {"sh app.sh 1; true", awaitReady + "  - {stop: lb, status: 0}\n", 1, []string{"lb.status: expected = 0, observed 1", "| lost 1 records"}},
+		"node without a status": {"exec sh app.sh 1", awaitReady + "  - stop: lb\n", 1, []string{"lb.status: expected = 0, observed 1"}},
+		"slow to end": {
+			"", "  - exec: {in: dc, background: true, cmd: 'trap \"sleep 7; exit 0\" TERM; touch ready; while :; do sleep 0.05; done'}\n" + awaitReady,
+			0,
+			[]string{"✓ end status = 0 0"},
+		},
 		"node's earlier output": {
 			"[ -e again ] || echo first; touch again; exec sh app.sh 0", awaitReady + "  - restart: lb\n" + awaitReady + "  - {stop: lb, output: first}\n",
 			1,

@@ -111,8 +111,7 @@ func (r *run) awaitNode(ctx context.Context, node *netlab.Node, s *plan.Step) er
 	return errors.Join(err, node.Stop(ctx)) // which ends its children
 }
 
-// stopExecNode stops a node of kind exec. If the step has status or output, they decide. Otherwise a failure is a
-// warning.
+// stopExecNode stops a node of kind exec, and checks how its program ends.
 func (r *run) stopExecNode(ctx context.Context, node *netlab.Node, s *plan.Step) error {
 	p := r.nodes.asProgram(node)
 	status, err := node.Status(ctx)
@@ -122,18 +121,16 @@ func (r *run) stopExecNode(ctx context.Context, node *netlab.Node, s *plan.Step)
 	if err != nil {
 		return err
 	}
-	if s.Exit == nil {
-		e, failed := p.StopNode(ctx, node)
-		if failed == nil {
-			r.programs.warnOfFailure(p, e, "to check it, use stop with status: 0")
-		}
-		return failed
-	}
 	r.nodes.markStopping(node.Name)
 	following, cancel := context.WithCancel(ctx)
 	defer cancel()
 	p.FollowNode(following, node, status.PID, upTime)
-	if err := r.programs.endAndJudge(ctx, p, s, r.refresh); err != nil {
+	if s.Exit == nil {
+		err = r.programs.stopNormally(ctx, string(s.Action), p, s.At, r.programs.whileWaiting(ctx, p, stopTime, r.refresh))
+	} else {
+		err = r.programs.endAndJudge(ctx, p, s, r.refresh)
+	}
+	if err != nil {
 		return err
 	}
 	return node.Stop(ctx)

@@ -19,9 +19,8 @@ import (
 const (
 	// startTime is how long a background program is watched before its step goes on, to catch one that cannot start.
 	startTime = 300 * time.Millisecond
-	// How long a program has after SIGTERM at the end of the scenario.
-	namedStopTime   = 30 * time.Second
-	unnamedStopTime = 5 * time.Second
+	// stopTime is how long a program has after SIGTERM, unless a step says how it must end.
+	stopTime = 30 * time.Second
 )
 
 // programSet runs the user's programs, and adds the checks of their endings to the current step.
@@ -77,7 +76,7 @@ func (ps *programSet) start(ctx context.Context, s *plan.Step) (*program.Program
 	}
 	ginkgo.DeferCleanup(func() {
 		if !p.HasEnded() {
-			_, _ = p.Finish(context.WithoutCancel(ctx), true, unnamedStopTime, noTick) // nothing can cut it short
+			_, _ = p.Finish(context.WithoutCancel(ctx), true, stopTime, noTick) // nothing can cut it short
 		}
 		ginkgo.GinkgoWriter.Printf("--- the %s%s\n", p.Title, p.Tail())
 	})

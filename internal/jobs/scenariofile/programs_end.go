@@ -48,16 +48,8 @@ func (ps *programSet) endAndJudge(ctx context.Context, p *program.Program, s *pl
 	return ps.judgeEnding(ctx, string(s.Action), p, s.Exit, e)
 }
 
-// warnOfFailure notes a program that did not end normally, where that does not decide the verdict.
-func (ps *programSet) warnOfFailure(p *program.Program, e *program.Ending, remedy string) {
-	if observed := p.Abnormal(e); observed != "" {
-		ps.step.note(fmt.Sprintf("warning: the %s did not stop normally (%s); %s", p.Title, observed, remedy))
-		ps.step.note(p.LastLines()...)
-	}
-}
-
 // closeAll completes the result of the scenario's last step. If that has passed, it stops the background programs, the
-// latest first, and the named ones decide the outcome. Otherwise it adds their last lines to the message.
+// latest first, and their endings decide the outcome. Otherwise it adds their last lines to the message.
 func (ps *programSet) closeAll(ctx context.Context) {
 	s := ps.step
 	open := slices.DeleteFunc(slices.Clone(ps.background), func(p *program.Program) bool { return p.Closed })
@@ -72,7 +64,7 @@ func (ps *programSet) closeAll(ctx context.Context) {
 	var lines []string
 	checked := len(s.Checks)
 	for _, p := range slices.Backward(open) {
-		if err := ps.closeProgram(ctx, p); err != nil {
+		if err := ps.stopNormally(ctx, "end", p, p.At, ps.showWaiting(p, stopTime)); err != nil {
 			s.Outcome, lines = verdict.Inconclusive, append(lines, fmt.Sprintf("%s: %v", p.At, err))
 		}
 	}
@@ -87,18 +79,11 @@ func (ps *programSet) closeAll(ctx context.Context) {
 	}
 }
 
-func (ps *programSet) closeProgram(ctx context.Context, p *program.Program) error {
-	limit := namedStopTime
-	if p.Name == "" {
-		limit = unnamedStopTime
-	}
-	e, err := p.Finish(ctx, true, limit, ps.showWaiting(p, limit))
-	switch {
-	case err != nil:
+// stopNormally stops a program of which no step says how it must end. It must exit with status 0, or by the signal.
+func (ps *programSet) stopNormally(ctx context.Context, kind string, p *program.Program, at topology.Position, tick func() error) error {
+	e, err := p.Finish(ctx, true, stopTime, tick)
+	if err != nil {
 		return err
-	case p.Name == "":
-		ps.warnOfFailure(p, e, "give it a name to make that fail the scenario")
-		return nil
 	}
-	return ps.judgeEnding(ctx, "end", p, &topology.Exit{StatusAt: p.At}, e)
+	return ps.judgeEnding(ctx, kind, p, &topology.Exit{StatusAt: at}, e)
 }

@@ -60,6 +60,9 @@ func newRun(s *Scenario, w Watcher) *run {
 // all builds the lab and runs the steps until one does not pass.
 func (r *run) all(ctx context.Context) (verdict.Outcome, string) {
 	defer r.Result.attachUntested()
+	if outcome, message := r.compareExpect(); outcome != verdict.Passed {
+		return outcome, message
+	}
 	watch := machine.StartWatch()
 	err := r.setUp(ctx)
 	watch.Stop()

@@ -27,6 +27,7 @@ type Untested struct {
 	subjects           []string // for the note
 	uncheckedUnapplied unappliedLists
 	uncheckedReplaced  Replacements
+	mistaken           Replacements   // those of them that hide a fault of the file
 	overrides          unappliedLists // the configs that are not applied, and are not a config-file's
 	repeated           []string       // the warnings of [Check] that only repeat NotApplied
 }
@@ -50,8 +51,12 @@ func FindUntested(lab *topology.Lab) Untested {
 		u.addUnapplied(lab, n, isRecorded)
 		local := localOf(n)
 		for _, r := range local.Replaced {
-			if !isRecorded(r.Key) || slices.Contains(local.Mistakes, r.Key) {
+			isMistake := slices.Contains(local.Mistakes, r.Key)
+			if !isRecorded(r.Key) || isMistake {
 				u.uncheckedReplaced = appendNew(u.uncheckedReplaced, Replacements{r})
+			}
+			if isMistake {
+				u.mistaken = appendNew(u.mistaken, Replacements{r})
 			}
 		}
 		if FileOf(n) != nil {
@@ -157,6 +162,9 @@ func (u *Untested) UncheckedLines() []string {
 
 // UncheckedReplacements is the part of [Untested.UncheckedLines] about replaced keys.
 func (u *Untested) UncheckedReplacements() []string { return u.uncheckedReplaced.Unchecked() }
+
+// HiddenMistakes is the part of [Untested.UncheckedReplacements] about values that are wrong in the file.
+func (u *Untested) HiddenMistakes() []string { return u.mistaken.Unchecked() }
 
 // WarningsBesideNote returns those warnings of [Check] and of [Unapplied] that [Untested.Notes] do not cover.
 func (u *Untested) WarningsBesideNote(ofCheck []string) []string {

@@ -43,7 +43,7 @@ func (o *labInitOptions) fromProperties(env cli.Env) error {
 	if source.Path == "" {
 		return nil
 	}
-	_, err = fmt.Fprintf(env.Stdout, "%s: made-up producers and consumers on %s\n\nEdit their counts, then run it:  brokerlab run %s --strict\n",
+	_, err = fmt.Fprintf(env.Stdout, "%s: made-up producers and consumers on %s\n\nEdit their counts, then run it:  brokerlab run %s\n",
 		textfmt.Printable(o.output), strings.Join(gate.Listeners, ", "), shellPath(o.output))
 	return err
 }

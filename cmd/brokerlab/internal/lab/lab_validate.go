@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -42,7 +43,8 @@ is a warning on standard error. So are the Kafka configs that the lab would not 
 error. Key stores and host names are checked only when the broker starts.
 
 A file with steps is planned as "brokerlab run" plans it. It is invalid if run would refuse it on every target and machine, as for
-a misspelled key. A step or group that only some targets refuse is a warning.
+a misspelled key, or if its config-file has a mistake, such as a value with which Kafka would not start. A step or group that only
+some targets refuse is a warning, and so is what a run would list as not checked.
 
 Exit status: 0 if all files are valid, 2 if one is not.`,
 		Example: `  brokerlab lab init --example quickstart
@@ -115,7 +117,7 @@ func (o *validateOptions) run(env cli.Env, paths []string) error {
 		_, err = io.WriteString(env.Stdout, result.text())
 	case len(variants) > 1 || inputs.IsDirectory(paths[0]):
 		err = cli.PrintJSON(env.Stdout, result)
-	case len(problems) == 0:
+	case result.Files[0].Lab != nil: // also with mistakes, which it lists
 		err = cli.PrintJSON(env.Stdout, result.Files[0].Lab)
 	}
 	if len(problems) > 0 {
@@ -127,7 +129,7 @@ func (o *validateOptions) run(env cli.Env, paths []string) error {
 // guardSecrets hides the secrets of the files' labs, or warns that they will be printed.
 func (o *validateOptions) guardSecrets(env cli.Env, files []validatedFile) {
 	for _, file := range files {
-		if !file.Valid {
+		if file.Lab == nil {
 			continue
 		}
 		hidden, hasSecrets := labconfig.WithoutSecrets(file.Lab.Lab)
@@ -144,20 +146,27 @@ func (o *validateOptions) guardSecrets(env cli.Env, files []validatedFile) {
 func validate(env cli.Env, v *inputs.Variant) validatedFile {
 	file := validatedFile{File: v.File, Vars: v.Vars.Configs.Shown().Map(), title: v.Title()}
 	err := v.Err
+	var local *topology.Lab
+	var fatal []string
 	if err == nil {
 		progress := cli.NewProgress(env.Stderr)
 		progress.Set("checking " + textfmt.Printable(file.title))
 		var warnings []string
 		warnings, err = checkFile(v.File, v.Lab)
+		local = netlab.Localize(v.Lab)
+		fatal = mistakes.Fatal(local)
 		progress.Stop()
+		warnings = slices.DeleteFunc(warnings, func(w string) bool { return err == nil && slices.Contains(fatal, w) })
 		printWarnings(env, slices.Concat(v.Lab.NameWarnings(), v.Lab.VarWarnings, warnings))
 	}
 	if err != nil {
 		file.Error = v.Explain(err).Error()
 		return file
 	}
-	file.Valid = true
-	local := netlab.Localize(v.Lab)
+	file.Valid = len(fatal) == 0
+	if !file.Valid {
+		file.Error = v.Explain(errors.New(strings.Join(fatal, "\n"))).Error()
+	}
 	file.Lab = &validatedLab{
 		Lab: v.Lab, Untested: labconfig.FindUntested(local), Mistakes: mistakes.Find(v.Lab),
 		IdleListeners: gateclients.FindIdle(local),

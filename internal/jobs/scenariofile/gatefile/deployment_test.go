@@ -140,8 +140,8 @@ func TestAValueThatTheLabDefaultsIsADifferenceOrUnchecked(t *testing.T) {
 	g.write("config", withZooKeeper+"      KAFKA_MESSAGE_MAX_BYTES: ${BYTES}\n")
 	g.expectDifferences("message.max.bytes added >${...}")
 	g.removeAccepted()
-	if p := g.plan(); len(p.Unapplied) != 1 {
-		t.Errorf("unchecked = %q without accepted, want the value", p.Unapplied)
+	if p := g.plan(); len(p.Unchecked) != 1 {
+		t.Errorf("unchecked = %q without accepted, want the value", p.Unchecked)
 	}
 }
 

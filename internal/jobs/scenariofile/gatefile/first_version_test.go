@@ -63,7 +63,7 @@ func TestAReleasedGateStillStopsItsChanges(t *testing.T) {
 	} {
 		g, config := releasedGate(t, c.format)
 		g.write("config", strings.Replace(config, c.old, c.replacement, 1))
-		if p, err := g.tryPlan(); err == nil && len(p.Unapplied) == 0 {
+		if p, err := g.tryPlan(); err == nil && len(p.Unchecked) == 0 {
 			t.Errorf("%s: nothing is unchecked after %q became %q", c.format, c.old, c.replacement)
 		}
 	}

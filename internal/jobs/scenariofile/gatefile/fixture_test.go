@@ -170,7 +170,7 @@ func (g *gate) expectNoMarker(p *plan.Plan, err error) {
 	g.t.Helper()
 	shown := fmt.Sprint(string(g.Text), g.Notes, g.Warnings, err)
 	if p != nil {
-		shown += fmt.Sprint(p.Warnings, p.Unapplied, p.Untested, p.IdleListeners)
+		shown += fmt.Sprint(p.Warnings, p.Unchecked, p.Untested, p.IdleListeners)
 	}
 	if found := marker.FindString(shown); found != "" {
 		g.t.Errorf("a secret is shown: %s", found)
@@ -202,7 +202,7 @@ func (g *gate) runWithoutMarker(wantStatus int, flags ...string) string {
 	return output
 }
 
-// tryPlan plans the gate as a run does. --strict exits 2 on an error, and if the plan has something in Unapplied.
+// tryPlan plans the gate as a run does. That exits 2 on an error, and if the plan has something in Unchecked.
 func (g *gate) tryPlan() (*plan.Plan, error) {
 	variants, _, err := inputs.Read([]string{g.path()}, nil)
 	if err != nil {
@@ -225,16 +225,16 @@ func (g *gate) plan() *plan.Plan {
 
 func (g *gate) expectNothingUnchecked() {
 	g.t.Helper()
-	if p := g.plan(); len(p.Unapplied) > 0 {
-		g.t.Errorf("unchecked = %q, want nothing for:\n%s", p.Unapplied, g.Text)
+	if p := g.plan(); len(p.Unchecked) > 0 {
+		g.t.Errorf("unchecked = %q, want nothing for:\n%s", p.Unchecked, g.Text)
 	}
 }
 
-// run runs the gate in a lab with --strict, and returns its output.
+// run runs the gate in a lab, and returns its output.
 func (g *gate) run(wantStatus int, flags ...string) string {
 	g.t.Helper()
 	testenv.NeedRoot(g.t)
-	cmd := exec.Command(testenv.Binary(g.t), append([]string{"run", g.path(), "--strict", "--wait", "no"}, flags...)...)
+	cmd := exec.Command(testenv.Binary(g.t), append([]string{"run", g.path(), "--wait", "no"}, flags...)...)
 	output, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != wantStatus {
 		g.t.Errorf("run = %v, want exit %d:\n%s\n%s", err, wantStatus, output, g.Text)

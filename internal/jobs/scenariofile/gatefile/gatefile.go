@@ -33,7 +33,7 @@ type Gate struct {
 	Text      []byte
 	Listeners []string // those that have clients
 	Notes     []string
-	Warnings  []string // about what run --strict will not pass
+	Warnings  []string // about what a run will not pass
 }
 
 // draft holds what the scenario's text is made from.

@@ -161,8 +161,8 @@ func checkLaterListener(t *testing.T, seed uint64, usesLab bool) {
 	g.accept(g.plan().Untested.Differences.Edits())
 	p := g.plan()
 	g.expectNoMarker(p, nil)
-	if len(p.Untested.Differences) > 0 || len(p.Unapplied) != 1 || len(p.IdleListeners) != 1 {
-		t.Fatalf("BROKERLAB_SEED=%d: unchecked = %q, want only the listener", seed, p.Unapplied)
+	if len(p.Untested.Differences) > 0 || len(p.Unchecked) != 1 || len(p.IdleListeners) != 1 {
+		t.Fatalf("BROKERLAB_SEED=%d: unchecked = %q, want only the listener", seed, p.Unchecked)
 	}
 	accepted := g.Text
 	g.replace("accepted:\n", "accepted:\n"+p.IdleListeners[0].Waiver)

@@ -214,7 +214,7 @@ func checkDraw(t *testing.T, seed uint64, usesLab bool) {
 		}
 	}()
 	p, err := g.tryPlan()
-	if isStopped := err != nil || len(p.Unapplied) > 0; isStopped != (kind.status != 0) {
+	if isStopped := err != nil || len(p.Unchecked) > 0; isStopped != (kind.status != 0) {
 		t.Fatalf("stopped = %v (%v), want exit %d", isStopped, err, kind.status)
 	}
 	g.expectNoMarker(p, err)
@@ -227,8 +227,8 @@ func checkDraw(t *testing.T, seed uint64, usesLab bool) {
 	}
 	g.accept(cmp.Or(output, g.plan().Untested.Differences.Edits()))
 	p = g.plan()
-	if isStopped := len(p.Unapplied) > 0; len(p.Untested.Differences) > 0 || isStopped != (kind.onceAccepted != 0) {
-		t.Errorf("unchecked after pasting = %q, want no difference and exit %d", p.Unapplied, kind.onceAccepted)
+	if isStopped := len(p.Unchecked) > 0; len(p.Untested.Differences) > 0 || isStopped != (kind.onceAccepted != 0) {
+		t.Errorf("unchecked after pasting = %q, want no difference and exit %d", p.Unchecked, kind.onceAccepted)
 	}
 }
 

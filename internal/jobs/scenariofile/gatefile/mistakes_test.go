@@ -67,8 +67,8 @@ func clearEachMistake(t *testing.T, targets ...string) {
 		t.Run(c.name, func(t *testing.T) {
 			g := gateWithMistake(t, c.edit)
 			p := g.plan()
-			if len(p.Mistakes) != 1 || p.Mistakes[0].Key != c.key || !slices.Contains(p.Unapplied, p.Mistakes[0].String()) {
-				t.Fatalf("mistakes = %v, unchecked = %q, want one of %s in both", p.Mistakes, p.Unapplied, c.key)
+			if len(p.Mistakes) != 1 || p.Mistakes[0].Key != c.key || !slices.Contains(p.Unchecked, p.Mistakes[0].String()) {
+				t.Fatalf("mistakes = %v, unchecked = %q, want one of %s in both", p.Mistakes, p.Unchecked, c.key)
 			}
 			_, config, _ := strings.Cut(p.Mistakes[0].String(), " config: ")
 			g.replace("    accepted:", "    config: "+config+"\n    accepted:")
@@ -97,13 +97,12 @@ func TestLongKafkaRunsWithTheOverrideOfEachMistake(t *testing.T) {
 	clearEachMistake(t, "kafka")
 }
 
-func TestAMistakeIsOnlyAWarningWithoutARecord(t *testing.T) {
+func TestAMistakeIsUncheckedAlsoWithoutARecord(t *testing.T) {
 	t.Parallel()
 	g := newGate(t, edited(healthy, offsetsKey+"=3"))
 	g.removeAccepted()
-	g.expectNothingUnchecked()
-	if p := g.plan(); len(g.Warnings) != 1 || !slices.Equal(p.Warnings, g.Warnings) {
-		t.Errorf("warnings = %q, and of lab init %q, want the same one", p.Warnings, g.Warnings)
+	if p := g.plan(); len(g.Warnings) != 1 || !slices.Equal(p.Unchecked, g.Warnings) {
+		t.Errorf("unchecked = %q, and the warnings of lab init %q, want the same one", p.Unchecked, g.Warnings)
 	}
 }
 
@@ -116,8 +115,8 @@ func TestTheRecordDoesNotClearAMistakeThatTheLabsValuesHide(t *testing.T) {
 		"inter.broker.listener.name=CLIENTS",
 		plainKey + "=" + strings.Replace(plainModule, "user_app", "user_other", 1),
 	} {
-		if p := gateWithMistake(t, edit).plan(); len(p.Unapplied) != 1 || len(p.Untested.Differences) > 0 {
-			t.Errorf("unchecked after %s = %q, want one line that is no difference", edit, p.Unapplied)
+		if p := gateWithMistake(t, edit).plan(); len(p.Unchecked) != 1 || len(p.Untested.Differences) > 0 {
+			t.Errorf("unchecked after %s = %q, want one line that is no difference", edit, p.Unchecked)
 		}
 	}
 }
@@ -135,8 +134,8 @@ func TestTheRecordStopsEditsThatAreNoMistakeOfTheFileAlone(t *testing.T) {
 	} {
 		g := newGate(t, healthy)
 		g.write("config", edited(healthy, edit))
-		if p := g.plan(); len(p.Unapplied) == 0 || len(p.Mistakes) > 0 {
-			t.Errorf("after %s: unchecked = %q, mistakes = %v, want only differences", edit, p.Unapplied, p.Mistakes)
+		if p := g.plan(); len(p.Unchecked) == 0 || len(p.Mistakes) > 0 {
+			t.Errorf("after %s: unchecked = %q, mistakes = %v, want only differences", edit, p.Unchecked, p.Mistakes)
 		}
 	}
 }

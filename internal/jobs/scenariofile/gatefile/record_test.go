@@ -179,8 +179,8 @@ func TestAValueThatIsContinuedOnPurposeStaysWhole(t *testing.T) {
 func TestAValueThatWasCutAtAStrayBackslashStaysUnchecked(t *testing.T) {
 	t.Parallel()
 	p := newGate(t, healthy+"log.dirs=/a,\\\nDB_PW=MARKER\n").plan()
-	if len(p.Mistakes) != 1 || p.Mistakes[0].Key != "log.dirs" || len(p.Unapplied) != 1 {
-		t.Errorf("mistakes = %v, unchecked = %q, want log.dirs", p.Mistakes, p.Unapplied)
+	if len(p.Mistakes) != 1 || p.Mistakes[0].Key != "log.dirs" || len(p.Unchecked) != 1 {
+		t.Errorf("mistakes = %v, unchecked = %q, want log.dirs", p.Mistakes, p.Unchecked)
 	}
 }
 
@@ -188,8 +188,8 @@ func TestTheRecordClearsNoOverride(t *testing.T) {
 	t.Parallel()
 	g := newGate(t, edited(healthy, "compression.type=lz4"))
 	g.override(map[string]string{"compression.type": "lz4"})
-	if p := g.plan(); len(p.Unapplied) != 1 {
-		t.Errorf("unchecked = %q, want the override", p.Unapplied)
+	if p := g.plan(); len(p.Unchecked) != 1 {
+		t.Errorf("unchecked = %q, want the override", p.Unchecked)
 	}
 }
 
@@ -295,7 +295,7 @@ func TestNoSecretIsShownAfterAStrayBackslash(t *testing.T) {
 			p, err := g.tryPlan()
 			shown := fmt.Sprint(err)
 			if err == nil {
-				shown = fmt.Sprint(p.Warnings, p.Unapplied, p.Untested.Differences.Edits())
+				shown = fmt.Sprint(p.Warnings, p.Unchecked, p.Untested.Differences.Edits())
 			}
 			if strings.Contains(shown, "MARKER") {
 				t.Errorf("%s before %s shows the secret: %s", line, secret, shown)

@@ -17,7 +17,7 @@ type printer func(format string, args ...any)
 func (d *draft) text() []byte {
 	var b bytes.Buffer
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	line("# Written by brokerlab lab init. Run it when the config-file changes: brokerlab run FILE --strict")
+	line("# Written by brokerlab lab init. Run it when the config-file changes: brokerlab run FILE")
 	line("name: %s", textfmt.YAMLQuote(d.Name))
 	d.writeNode(line)
 	line("\n# Everything below is made up. Edit the counts and the subnet to match your applications.")
@@ -42,8 +42,7 @@ func (d *draft) writeNode(line printer) {
 		line(`      %s: "" # selects the lab's store, which matches its clients`, textfmt.YAMLQuote(key))
 	}
 	line("    accepted-version: 2")
-	line("    # The file's values that a lab cannot fully test. With --strict, a change needs your review, except " +
-		"behind \"present\".")
+	line("    # The file's values that a lab cannot fully test. A change needs your review, except behind \"present\".")
 	if len(d.record) == 0 {
 		line("    accepted: {}")
 		return

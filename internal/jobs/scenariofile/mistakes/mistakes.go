@@ -36,7 +36,7 @@ type Mistake struct {
 	Text  string `json:"text"`  // with what Kafka would do
 	// Override has the entries under "config" that clear the finding. It is empty if no lab could run with the value.
 	Override map[string]string `json:"override,omitempty"`
-	// Unchecked is set if the node has "accepted". Otherwise the finding is only a warning.
+	// Unchecked is set if the file is a scenario or the node has "accepted". For a plain lab, the finding is a warning.
 	Unchecked bool `json:"unchecked"`
 }
 
@@ -92,6 +92,20 @@ func Find(lab *topology.Lab) List {
 		}
 	}
 	return all
+}
+
+// isJudged reports whether a verdict depends on a node's config-file. A plain lab only runs.
+func isJudged(lab *topology.Lab, n *topology.Node) bool {
+	return lab.Scenario != nil || n.ConfigSource != nil && n.ConfigSource.Accepted != nil
+}
+
+// Fatal describes the mistakes with which no run of a localized lab can pass, also those that the lab's own values hide.
+func Fatal(lab *topology.Lab) []string {
+	if !slices.ContainsFunc(lab.Nodes, func(n topology.Node) bool { return isJudged(lab, &n) }) {
+		return nil
+	}
+	untested := labconfig.FindUntested(lab)
+	return slices.Concat(Find(lab).Unchecked(), untested.HiddenMistakes())
 }
 
 // checker holds the configuration of one node as it is written.
@@ -164,7 +178,7 @@ func (c *checker) list(key string) []string {
 // add records a finding. One for each key is enough, and several checks may see the same fault.
 func (c *checker) add(m Mistake) {
 	m.Place = cmp.Or(m.Place, c.place(m.Key))
-	m.Unchecked = c.node.ConfigSource.Accepted != nil
+	m.Unchecked = isJudged(c.lab, c.node)
 	if !slices.ContainsFunc(c.found, func(other Mistake) bool { return other.Key == m.Key }) {
 		c.found = append(c.found, m)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -59,25 +58,30 @@ func (p *Plan) Round(c *topology.Clients) time.Duration {
 	return c.Every * time.Duration(realapp.Partitions(p.File, c.Topic))
 }
 
-// checkApps refuses what a model would ignore, and warns of plain groups that do not go where applications would.
+// checkApps refuses what a model would ignore, and doubts plain groups that do not go where applications would.
 func (p *checker) checkApps() error {
 	var problems []error
 	coversApp := map[string]bool{} // by the prefix of a condition
 	for _, c := range p.groups() {
 		if c.App == nil {
-			p.warnOfRoute(c)
+			p.doubtRoute(c)
 			continue
 		}
 		coversApp[""] = true
 		coversApp[c.Name] = true
 		if !c.App.Real {
 			problems = append(problems, checkModel(c))
-			p.warnOfIdleModel(c)
+			p.doubtIdleModel(c)
 		}
-		p.warnOfKeptCredentials(c)
+		p.doubtReplacedCredentials(c)
+	}
+	for i := range p.Steps {
+		s := &p.Steps[i]
+		for _, check := range slices.Concat(s.Until, s.Assert) {
+			p.doubtSparseRecords(s, &check)
+		}
 	}
 	for _, check := range p.Checks() {
-		p.warnOfSparseRecords(check)
 		if name := Family(check.Metric.Name); NeedsApp(name) && !coversApp[check.Prefix] {
 			instead := map[string]string{"working": "connected", "delay": "request"}[name]
 			problems = append(problems, fmt.Errorf("%s: %s is a metric of applications, and this condition covers no group with the key app: "+
@@ -87,8 +91,8 @@ func (p *checker) checkApps() error {
 	return errors.Join(problems...)
 }
 
-// warnOfSparseRecords warns if a bound on delay.max is below the time between two requests to one broker.
-func (p *checker) warnOfSparseRecords(check *topology.Check) {
+// doubtSparseRecords doubts a bound on delay.max after a fault, if it is below the time between two requests to one broker.
+func (p *checker) doubtSparseRecords(s *Step, check *topology.Check) {
 	if check.Metric.Name != "delay.max" || !check.HoldsAtZero() {
 		return
 	}
@@ -100,28 +104,27 @@ func (p *checker) warnOfSparseRecords(check *topology.Check) {
 		if !c.App.Consumer() {
 			between = min(p.Round(c), c.Every*time.Duration(len(p.File.ClientBrokers())))
 		}
-		if between.Seconds() > check.Value {
-			p.warn("%s: group %s reaches a broker only every %v, so delay.max can miss an outage of that length: shorten every", check.At, c.Name, between)
+		isFault := func(earlier *Step) bool { return p.Interrupts(earlier, c) }
+		if between.Seconds() > check.Value && p.Latest(s, isFault) != nil {
+			enough := time.Duration(float64(c.Every) * check.Value / between.Seconds()).Truncate(time.Millisecond)
+			p.doubt("%s: group %s reaches a broker only every %v, so delay.max can miss an outage of that length: "+
+				"give the group every: %v", check.At, c.Name, between, enough)
 		}
 	}
 }
 
-// warnOfKeptCredentials warns of each certificate, trust or password that a group's applications never load. They read these when
-// they start, so a change is lost if another replaces it before the next connect, or if no connect follows.
-func (p *checker) warnOfKeptCredentials(c *topology.Clients) {
-	var lost []*Step
+// doubtReplacedCredentials doubts each certificate, trust or password that another replaces before a group's applications
+// have loaded it. They read these only when they start.
+func (p *checker) doubtReplacedCredentials(c *topology.Clients) {
 	for _, step := range p.changes {
 		if !step.changesOwnCredentials(c.Name) {
 			continue
 		}
 		if earlier := step.Before.Group(c.Name).unloaded[step.Action]; earlier != nil && !step.repeats(earlier, c.Name) {
-			lost = append(lost, earlier)
+			p.doubt("%s: the applications of group %s never load this change: "+
+				"add the steps {disconnect: %[2]s} and {connect: %[2]s, until: {%[2]s.working: 100%%}} before step %d",
+				earlier.At, c.Name, step.Number)
 		}
-	}
-	lost = slices.AppendSeq(lost, maps.Values(p.Steps[len(p.Steps)-1].After.Group(c.Name).unloaded))
-	slices.SortFunc(lost, func(a, b *Step) int { return a.Number - b.Number })
-	for _, step := range lost {
-		p.warn("%s: the applications of group %s never load this change: disconnect and connect them", step.At, c.Name)
 	}
 }
 
@@ -131,8 +134,9 @@ func (s *Step) repeats(earlier *Step, group string) bool {
 	return s.Certificate.User == "" && sameTrust && s.Passwords[group] == earlier.Passwords[group]
 }
 
-// warnOfRoute warns if a plain group stays at its targets, while a broker advertises another address.
-func (p *checker) warnOfRoute(c *topology.Clients) {
+// doubtRoute doubts a plain group that stays at its targets while a broker advertises another address, unless an app
+// group goes that way.
+func (p *checker) doubtRoute(c *topology.Clients) {
 	broker := p.File.NodeNamed(c.Broker)
 	switch fleet.Behaviour(c.Behaviour) {
 	case fleet.Produce, fleet.Consume:
@@ -151,11 +155,22 @@ func (p *checker) warnOfRoute(c *topology.Clients) {
 		if !slices.ContainsFunc(c.To, func(e topology.Endpoint) bool {
 			return int(e.Address.Port()) == port && (strings.EqualFold(e.Node, host) || e.Address.Addr().String() == host)
 		}) {
-			p.warn("%s: group %s stays at %s, but real clients would go on to %s, which %s advertises: "+
-				"give the group an app to test that", c.At, c.Name, to.Node, net.JoinHostPort(host, strconv.Itoa(port)), broker.Name)
+			if !p.hasAppBeside(c) {
+				p.doubt("%s: group %s stays at %s, but real clients would go on to %s, which %s advertises: advertise %s://%s, "+
+					"or give a group of that listener app: java-producer and a topic", c.At, c.Name, to.Node,
+					net.JoinHostPort(host, strconv.Itoa(port)), broker.Name,
+					c.Listener.Name, net.JoinHostPort(to.Node, strconv.Itoa(int(to.Address.Port()))))
+			}
 			return
 		}
 	}
+}
+
+// hasAppBeside reports whether applications use the listener of a group, in the same cluster.
+func (p *Plan) hasAppBeside(c *topology.Clients) bool {
+	return slices.ContainsFunc(p.groups(), func(other *topology.Clients) bool {
+		return other.App != nil && other.Listener.Name == c.Listener.Name && slices.Contains(p.BrokersOf(other), c.Broker)
+	})
 }
 
 // advertisedAt returns the address that a broker advertises for a listener.

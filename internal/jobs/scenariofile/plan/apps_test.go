@@ -44,7 +44,7 @@ func TestKeysThatAnApplicationWouldIgnoreAreRefused(t *testing.T) {
 	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("s.yaml:6:30: working is a metric of applications")))
 }
 
-func TestGroupThatIgnoresAdvertisedListenersGetsAWarning(t *testing.T) {
+func TestGroupThatIgnoresAdvertisedListenersIsUnchecked(t *testing.T) {
 	const viaLB, wrong = `advertised.listeners: "PLAINTEXT://lb:9092"`, `advertised.listeners: "PLAINTEXT://localhost:9092"`
 	for _, c := range []struct{ config, group, want string }{
 		{"", "to: lb, behaviour: produce, topic: t", "group a stays at lb, but real clients would go on to broker1:9092"},
@@ -54,10 +54,11 @@ func TestGroupThatIgnoresAdvertisedListenersGetsAWarning(t *testing.T) {
 		{wrong, "behaviour: produce, topic: t", ""},
 		{"", "to: lb, app: java-producer, topic: t", ""},
 		{"", "behaviour: idle", ""},
+		{wrong, "behaviour: idle}, apps: {count: 1, app: java-producer, topic: t", ""},
 	} {
 		s, err := loadGroup(t, c.config, c.group, "connected: 2")
 		NewWithT(t).Expect(err).NotTo(HaveOccurred())
-		if got := strings.Join(s.Warnings, "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if got := strings.Join(s.Unchecked, "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("warnings of {%s} with {%s} = %q, want %q", c.group, c.config, got, c.want)
 		}
 	}

@@ -59,11 +59,44 @@ func (p *checker) checkCertificates() error {
 			continue
 		}
 		problems = append(problems, p.checkTLSStep(step, issuers, ownStores))
-		if c := step.Certificate; c.User != "" && c.ValidFor > 0 && p.File.TLS.SessionResumption {
-			p.warn("%s: Apache Kafka resumes TLS sessions after the client's certificate has expired, and brokerlab's broker does not", step.At)
-		}
+		p.doubtResumedSessions(step)
+	}
+	for _, c := range p.groups() {
+		p.doubtOptionalCertificate(c)
 	}
 	return errors.Join(problems...)
+}
+
+// doubtResumedSessions doubts a client certificate that expires, if clients resume their sessions with brokerlab's broker.
+func (p *checker) doubtResumedSessions(step *Step) {
+	expires := step.Certificate.User != "" && step.Certificate.ValidFor > 0
+	isBrokerlab := func(name string) bool { return p.File.NodeNamed(name).Kind != topology.Kafka }
+	if expires && p.File.TLS.SessionResumption && slices.ContainsFunc(p.File.ClientBrokers(), isBrokerlab) {
+		p.doubt("%s: Apache Kafka resumes TLS sessions after the client's certificate has expired, and brokerlab's broker "+
+			"does not: use --target kafka, or remove tls.session-resumption", step.At)
+	}
+}
+
+// doubtOptionalCertificate doubts a group that is checked while its broker does not trust its CA, and only the lab's
+// default lets it connect without a certificate.
+func (p *checker) doubtOptionalCertificate(c *topology.Clients) {
+	if c.User.Name == "" || !fleet.Protocol(c.Protocol).TLS() {
+		return
+	}
+	isUntrusted := func(s *State) bool { return !s.Node(c.Broker).stores.trusts(s.Group(c.Name).stores) }
+	for i := range p.Steps {
+		s := &p.Steps[i]
+		isChecked := s.After.Group(c.Name).Running && s.checksSomething()
+		if !isChecked || !isUntrusted(s.After) || p.clientAuth(s.After, c.Broker, c.Listener) != "requested" {
+			continue
+		}
+		if !strings.EqualFold(p.Applied(s.After, c.Broker, c, "ssl.client.auth").Value, "requested") {
+			p.doubt("%s: %s does not trust the CA of group %s, which can then connect without a certificate: "+
+				"give %[2]s the config %[4]sssl.client.auth: required, or requested if your broker has that",
+				p.Since(s, isUntrusted).At, c.Broker, c.Name, serverconfig.Prefix(c.Listener.Name))
+		}
+		return
+	}
 }
 
 func (p *checker) checkTLSStep(step *Step, issuers map[string]bool, ownStores map[string]string) error {
@@ -107,23 +140,15 @@ func (p *Plan) whyStoresAreUnnoticed(n *topology.Node, step *Step) string {
 	return ""
 }
 
-// checkAffected returns why neither the groups nor a program would notice what a step changes for a name, or "". It warns of groups
-// that can connect without their certificate.
+// checkAffected returns why neither the groups nor a program would notice what a step changes for a name, or "".
 func (p *checker) checkAffected(step *Step, name string) string {
 	groups := slices.DeleteFunc(slices.Clone(p.File.Scenario.Clients), func(c topology.Clients) bool { return !p.affects(step, name, &c) })
 	if len(groups) == 0 && !p.RunsPrograms() {
 		return "no group's connections depend on it: that needs a TLS listener, and ssl.client.auth for a user's certificate or a broker's trust"
 	}
-	userOfOtherCA := step.Certificate.User != "" && step.Certificate.CA != topology.FirstCA
-	brokersTrust := step.Trust[name] != nil && p.File.NodeNamed(name) != nil
-	otherCA := userOfOtherCA || (brokersTrust && !slices.Contains(step.Trust[name], topology.FirstCA))
 	for i := range groups {
-		switch c := &groups[i]; {
-		case IsReal(c) && ownStore(c.App.Properties) != "":
+		if c := &groups[i]; IsReal(c) && ownStore(c.App.Properties) != "" {
 			return fmt.Sprintf("group %s has the property %.100q, which overrides the lab's stores", c.Name, ownStore(c.App.Properties))
-		case otherCA && p.clientAuth(step.Before, c.Broker, c.Listener) == "requested":
-			p.warn("%s: if its CA is not trusted, group %s can connect without a certificate: "+
-				"set %sssl.client.auth to required to see a failure", step.At, c.Name, serverconfig.Prefix(c.Listener.Name))
 		}
 	}
 	return ""

@@ -56,7 +56,7 @@ func (p *Plan) needsSnapshot(s *Step, node string) bool {
 }
 
 // checkRestarts finds the configs of a config step that Kafka would not have applied when something is checked. They are problems on
-// Kafka, and warnings on a brokerlab broker, which applies them at once.
+// Kafka, and doubts on a brokerlab broker, which applies them at once.
 func (p *checker) checkRestarts(s *Step) error {
 	problems := make([]error, len(s.Configs))
 	for i := range s.Configs {
@@ -78,15 +78,16 @@ func (p *checker) checkTiming(s *Step, c *topology.ConfigChange) error {
 	case when == onlyFromFile:
 		text += ", and only from server.properties"
 		remedy = "set it in the node's config or with a restart, or compare values with --set"
-	case when == atRestart && isKafka:
-		p.warn("%s, and only once a metadata snapshot has it: %s runs with %s=%s", text, n.Name, snapshotBytesKey, snapshotBytes(n))
+	case when == atRestart && isKafka && n.Config[snapshotBytesKey] == "":
+		p.doubt("%s, and only once a metadata snapshot has it, which the lab forces: move the key to the restart's with, "+
+			"or give %s the config %s: %s", text, n.Name, snapshotBytesKey, snapshotBytes(n))
 		return nil
 	case when == atRestart:
 		return nil
 	}
 	switch {
 	case !isKafka:
-		p.warn("%s, but brokerlab's broker applies it at once: %s", text, remedy)
+		p.doubt("%s, but brokerlab's broker applies it at once: %s", text, remedy)
 	case p.changesListeners(s, c.Node):
 		p.warn("%s, or to a listener that is added afterwards", text)
 	default:
@@ -148,8 +149,11 @@ func (p *checker) checkStart(s *Step, node string) error {
 		}
 		removesDefault := c.deleted && withDefaults[c.key] != ""
 		changes = changes || removesDefault || c.value != before.Static.Config[c.key]
-		if dynamic, set := before.Dynamic[c.key]; set {
-			p.warn("%s: %s: the dynamic config of line %d overrides it on %s", c.where, c.key, dynamic.At.Line, node)
+		dynamic, isOverridden := before.Dynamic[c.key]
+		_, staysOverridden := p.Steps[len(p.Steps)-1].After.Node(node).Dynamic[c.key]
+		if isOverridden && staysOverridden && dynamic.Value != c.value {
+			p.doubt(`%s: %s: the dynamic config of line %d overrides it on %s: add the step {config: {%[4]s: {%[2]s: ""}}} before step %[5]d`,
+				c.where, c.key, dynamic.At.Line, node, s.Number)
 		}
 	}
 	n := before.inEffect()

@@ -43,7 +43,7 @@ func TestAStepChangesATopicConfigOnlyWhereItTakesEffect(t *testing.T) {
 		"{config: {broker1: {message.max.bytes: 500}}}",
 	} {
 		g := NewWithT(t)
-		g.Expect(loadWithStep(t, standaloneLab+limit, step, Options{})).To(HaveField("Unapplied", BeEmpty()), step)
+		g.Expect(loadWithStep(t, standaloneLab+limit, step, Options{})).To(HaveField("Unchecked", BeEmpty()), step)
 		remedies := map[string]string{clusterLab: "--set", engineNodeLab: "--target kafka", proxyLab: "Kafka nodes"}
 		for lab, remedy := range remedies {
 			_, err := loadWithStep(t, lab+limit, step, Options{})
@@ -51,7 +51,7 @@ func TestAStepChangesATopicConfigOnlyWhereItTakesEffect(t *testing.T) {
 		}
 	}
 	const onKafka = "{restart: [kafka1, kafka2], with: {config: {message.max.bytes: 600}}}"
-	NewWithT(t).Expect(loadWithStep(t, proxyLab, onKafka, Options{})).To(HaveField("Unapplied", BeEmpty()))
+	NewWithT(t).Expect(loadWithStep(t, proxyLab, onKafka, Options{})).To(HaveField("Unchecked", BeEmpty()))
 }
 
 func TestSetGivesAClusterOneValueOrIsRefused(t *testing.T) {
@@ -59,7 +59,7 @@ func TestSetGivesAClusterOneValueOrIsRefused(t *testing.T) {
 	const disagreeing = clusterLab + "nodes: {broker2: {config: {message.max.bytes: 600}}}\n"
 	for _, lab := range []string{standaloneLab, clusterLab, engineNodeLab, disagreeing} {
 		p, err := loadWithStep(t, lab, "{for: 1s}", withSet(t, "message.max.bytes=500"))
-		g.Expect(p, err).To(HaveField("Unapplied", BeEmpty()), lab)
+		g.Expect(p, err).To(HaveField("Unchecked", BeEmpty()), lab)
 		for _, refused := range []string{"message.max.bytes=many", "min.insync.replicas=2"} {
 			_, err = loadWithStep(t, lab, "{for: 1s}", withSet(t, refused))
 			g.Expect(err).To(MatchError(HavePrefix("--set: ")), lab+refused)
@@ -75,11 +75,11 @@ func TestOnlyAConfigThatCouldAffectClientsIsLeftUnchecked(t *testing.T) {
 		"defaults: {broker: {config: {queued.max.request.bytes: 1000, num.replica.fetchers: 2}}}\n"
 	p, err := loadWithStep(t, lab, "{for: 1s}", Options{})
 	g.Expect(err).NotTo(HaveOccurred())
-	g.Expect(p.Unapplied).To(ConsistOf(ContainSubstring("queued.max.request.bytes")))
-	g.Expect(p.Warnings).To(ConsistOf(p.Unapplied[0], ContainSubstring("num.replica.fetchers")))
+	g.Expect(p.Unchecked).To(ConsistOf(ContainSubstring("queued.max.request.bytes")))
+	g.Expect(p.Warnings).To(ConsistOf(p.Unchecked[0], ContainSubstring("num.replica.fetchers")))
 
 	p, err = loadWithStep(t, lab, "{for: 1s}", Options{Target: &stage.Product{Kafka: "4.4.0"}})
-	g.Expect(p, err).To(And(HaveField("Unapplied", BeEmpty()), HaveField("Warnings", BeEmpty())))
+	g.Expect(p, err).To(And(HaveField("Unchecked", BeEmpty()), HaveField("Warnings", BeEmpty())))
 }
 
 func TestARestartMayTurnOnTheAuthorizerOnlyForLaterACLs(t *testing.T) {
@@ -105,7 +105,7 @@ func TestTheExamplesAndThoseOfReleasesApplyAllTheirConfigs(t *testing.T) {
 			g.Expect(labconfig.Check(lab)).Error().NotTo(HaveOccurred())
 			g.Expect(labconfig.Unapplied(netlab.Localize(lab))).To(BeEmpty(), file)
 			if lab.Scenario != nil && len(lab.Scenario.Steps) > 0 {
-				g.Expect(New(file, lab, Flags{})).To(HaveField("Unapplied", BeEmpty()), file)
+				g.Expect(New(file, lab, Flags{})).To(HaveField("Unchecked", BeEmpty()), file)
 			}
 		}
 	}
@@ -166,8 +166,8 @@ func TestDeletingAConfigThatIsOnlyStaticIsUnchecked(t *testing.T) {
 	} {
 		p := mustPlan(t, "name: s\nnodes: {b: {kind: broker, config: {max.connections: 5}}}\nsubnets: {dc: {cidr: 10.1.0.0/24}}\n"+
 			"clients: {a: {count: 1}}\nsteps: ["+steps+", {connect: a, until: {connected: 1}}]\n")
-		if len(p.Unapplied) != want {
-			t.Errorf("%s: Unapplied = %q, want %d entries", steps, p.Unapplied, want)
+		if len(p.Unchecked) != want {
+			t.Errorf("%s: Unchecked = %q, want %d entries", steps, p.Unchecked, want)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func TestACertificateOrTrustStepNeedsAGroupThatNoticesIt(t *testing.T) {
 	}
 }
 
-func TestAnotherCAOnAListenerThatOnlyRequestsCertificatesIsAWarning(t *testing.T) {
+func TestAnotherCAOnAListenerThatOnlyRequestsCertificatesIsUnchecked(t *testing.T) {
 	for _, c := range []struct {
 		config, steps string
 		want          int
@@ -56,27 +56,27 @@ func TestAnotherCAOnAListenerThatOnlyRequestsCertificatesIsAWarning(t *testing.T
 		{"", "{certificate: {user: alice, ca: new}}", 1},
 		{"", "{certificate: {node: b, ca: new}}, {trust: {b: [new]}}", 1},
 		{"", "{certificate: {node: b, ca: new}}, {trust: {a: [new], b: [lab, new]}}, {certificate: {user: alice}}", 0},
+		{"", "{certificate: {user: alice, ca: new}}, {trust: {b: [lab, new]}}", 0},
 		{"listener.name.ssl.ssl.client.auth: required", "{certificate: {user: alice, ca: new}}", 0},
+		{"listener.name.ssl.ssl.client.auth: requested", "{certificate: {user: alice, ca: new}}", 0},
 	} {
-		s, err := loadCredentials(t, c.config, mutualTLS, c.steps)
+		s, err := loadCredentials(t, c.config, mutualTLS, c.steps+", {for: 1s, assert: {connected: 1}}")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Count(strings.Join(s.Warnings, "\n"), "can connect without a certificate"); got != c.want {
-			t.Errorf("%+v: Warnings = %q", c, s.Warnings)
+		if len(s.Unchecked) != c.want {
+			t.Errorf("%+v: Unchecked = %q", c, s.Unchecked)
 		}
 	}
 }
 
-func TestCredentialsThatApplicationsNeverLoadAreAWarning(t *testing.T) {
+// The ledger finds those that no connect follows.
+func TestCredentialsThatAreReplacedBeforeApplicationsLoadThemAreUnchecked(t *testing.T) {
 	const app, again = ", app: java-producer, topic: t", ", {disconnect: a}, {connect: a}"
 	for _, c := range []struct {
 		group, steps string
 		want         bool
 	}{
-		{mutualTLS + app, "{certificate: {user: alice}}, {restart: b}", true},
-		{mutualTLS + app, "{trust: {a: [lab]}}", true},
-		{scramLogin + app, "{use-password: {a: x}}", true},
 		{mutualTLS + app, "{certificate: {user: alice}}" + again, false},
 		{mutualTLS + app, "{certificate: {user: alice, valid-for: 2s}}, {restart: b}, {certificate: {user: alice}}" + again, true},
 		{mutualTLS + app, "{certificate: {user: alice}}, {trust: {a: [lab]}}" + again, false},
@@ -90,8 +90,8 @@ func TestCredentialsThatApplicationsNeverLoadAreAWarning(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Contains(strings.Join(s.Warnings, "\n"), "never load this change"); got != c.want {
-			t.Errorf("%+v: Warnings = %q", c, s.Warnings)
+		if got := len(s.Unchecked) > 0; got != c.want {
+			t.Errorf("%+v: Unchecked = %q", c, s.Unchecked)
 		}
 	}
 }

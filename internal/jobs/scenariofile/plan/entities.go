@@ -13,22 +13,30 @@ import (
 )
 
 // A quota or a DENY for nobody lets "throttled: 0" and "denied: 0" pass untested. It is refused if the file cannot mean it. It is a
-// warning if the file may be showing that its groups are not affected, or if clients other than the groups' may match.
+// doubt if only a load balancer could be the client. It is a warning if the file may be showing that its groups are not affected,
+// or if clients other than the groups' may match.
 
 // entityCheck compares the entities of quota and acls steps with the groups.
 type entityCheck struct {
 	*checker
 
-	groups   []identity
-	others   bool // clients that the file does not describe may connect, or set quotas
-	problems []string
+	groups      []identity
+	others      bool // clients that the file does not describe may connect, or set quotas
+	hasBalancer bool // groups connect through an exec node, whose program is unknown
+	problems    []string
 }
 
 // checkEntities checks the users, client IDs and addresses of quota steps, and the principals and hosts of acls steps.
 func (p *checker) checkEntities() error {
 	e := entityCheck{checker: p, groups: p.identities()}
-	e.others = slices.ContainsFunc(p.File.Nodes, func(n topology.Node) bool { return n.Kind == topology.Exec || len(n.Expose) > 0 }) ||
-		p.RunsPrograms() || slices.ContainsFunc(e.groups, func(id identity) bool { return id.uncertain })
+	for i := range p.File.Nodes {
+		n := &p.File.Nodes[i]
+		isTarget := func(id identity) bool { return slices.Contains(bootstrapNodes(id.Clients), n.Name) }
+		isBalancer := n.Kind == topology.Exec && slices.ContainsFunc(e.groups, isTarget)
+		e.hasBalancer = e.hasBalancer || isBalancer
+		e.others = e.others || len(n.Expose) > 0 || n.Kind == topology.Exec && !isBalancer
+	}
+	e.others = e.others || p.RunsPrograms() || slices.ContainsFunc(e.groups, func(id identity) bool { return id.uncertain })
 	for i := range p.Steps {
 		step := &p.Steps[i]
 		entity := step.Quota.Entity
@@ -54,11 +62,14 @@ func (p *checker) checkEntities() error {
 	return errors.New(strings.Join(e.problems, "\n"))
 }
 
-// report adds a problem or a warning.
+// report adds a problem, a doubt or a warning.
 func (e *entityCheck) report(step *Step, refuse bool, format string, args ...any) {
-	to := &e.warnings
-	if refuse && !e.others {
-		to = &e.problems
+	to := &e.problems
+	switch {
+	case !refuse || e.others:
+		to = &e.warnings
+	case e.hasBalancer:
+		to = &e.doubts
 	}
 	if text := step.At.String() + ": " + fmt.Sprintf(format, args...); !slices.Contains(*to, text) {
 		*to = append(*to, text)

@@ -46,14 +46,14 @@ func checkProperties(app *topology.App) []error {
 	}
 }
 
-// warnOfIdleModel warns if a modelled consumer is idle for longer than a link or a broker allows. A real one never is.
-func (p *checker) warnOfIdleModel(c *topology.Clients) {
+// doubtIdleModel doubts a modelled consumer that is idle for longer than a link or a broker allows. A real one never is.
+func (p *checker) doubtIdleModel(c *topology.Clients) {
 	if !c.App.Consumer() {
 		return
 	}
 	if timeout, of := p.shortestIdleTimeout(c); timeout > 0 && c.Every >= timeout {
-		p.warn("%s: the model of group %s sends nothing for %v, which reaches %s. A real consumer fetches every 500 ms, and one that "+
-			"subscribes also sends heartbeats: shorten every, or add real: true", c.At, c.Name, c.Every, of)
+		p.doubt("%s: the model of group %s sends nothing for %v, which reaches %s. A real consumer fetches every 500 ms, and one that "+
+			"subscribes also sends heartbeats: give the group every: %v, or real: true", c.At, c.Name, c.Every, of, timeout/2)
 	}
 }
 

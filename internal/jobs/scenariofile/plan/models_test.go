@@ -77,11 +77,16 @@ steps:
 	}
 }
 
-func TestABoundOnDelayBelowTheTimeBetweenRecordsGetsAWarning(t *testing.T) {
-	for condition, warnings := range map[string]int{`delay.max: "< 1s"`: 1, `delay.max: "< 2s"`: 0, `delay.p99: "< 1s"`: 0, `delay.max: "> 1s"`: 0} {
-		p, err := loadGroup(t, "", "app: java-producer, topic: t, every: 2s", condition)
-		if err != nil || len(p.Warnings) != warnings {
-			t.Errorf("%s: %v, %v, want %d warnings", condition, p, err, warnings)
-		}
+func TestABoundOnDelayBelowTheTimeBetweenRecordsIsUncheckedAfterAFault(t *testing.T) {
+	for steps, unchecked := range map[string]int{
+		`{pause: b, for: 4s}, {resume: b, assert: {delay.max: "< 1s"}}`: 1,
+		`{restart: b, assert: {delay.max: "< 1s"}}`:                     1,
+		`{restart: b, assert: {delay.max: "< 9s"}}`:                     0,
+		`{restart: b, assert: {delay.p99: "< 1s"}}`:                     0,
+		`{restart: b, assert: {delay.max: "> 1s"}}`:                     0,
+		`{for: 9s, assert: {delay.max: "< 1s"}}, {restart: b}`:          0,
+	} {
+		p, err := loadCredentials(t, "", "app: java-producer, topic: t, every: 2s", steps)
+		NewWithT(t).Expect(p, err).To(HaveField("Unchecked", HaveLen(unchecked)), steps)
 	}
 }

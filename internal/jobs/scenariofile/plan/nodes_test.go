@@ -74,8 +74,18 @@ func TestChecksFollowTheStaticConfigsOfRestarts(t *testing.T) {
 	if got := s.Steps[4].settings("b")[0].value; got != "8" {
 		t.Errorf("max.connections without its dynamic config = %s, want 8", got)
 	}
-	if len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "the dynamic config of line 6 overrides it on b") {
-		t.Errorf("warnings = %q, want one about the dynamic config", s.Warnings)
+	if len(s.Unchecked) > 0 {
+		t.Errorf("unchecked = %q, want nothing, because the dynamic config is deleted", s.Unchecked)
+	}
+}
+
+func TestAStaticConfigThatADynamicOneHidesToTheEndIsUnchecked(t *testing.T) {
+	for static, unchecked := range map[string]int{"8": 1, "5": 0} {
+		p, err := loadCredentials(t, "", "behaviour: idle",
+			"{config: {b: {max.connections: 5}}}, {restart: b, with: {config: {max.connections: "+static+"}}}")
+		if err != nil || len(p.Unchecked) != unchecked {
+			t.Errorf("with %s: Load = %v, %v, want %d unchecked", static, p, err, unchecked)
+		}
 	}
 }
 

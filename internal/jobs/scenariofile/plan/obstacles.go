@@ -60,6 +60,18 @@ func (p *Plan) Obstacles(last *Step, c *topology.Clients, hasExpired func(*Step)
 	return found
 }
 
+// RevokedPassword returns the step, up to last, since which the broker has had another password than a group. It returns
+// nil if they have the same, or never had.
+func (p *Plan) RevokedPassword(last *Step, c *topology.Clients) *Step {
+	neverExpires := func(*Step) bool { return false }
+	for _, o := range p.Obstacles(last, c, neverExpires) {
+		if o.By == "password" {
+			return o.Step
+		}
+	}
+	return nil
+}
+
 func (a attempt) obstacles(hasExpired func(*Step) bool) []Obstacle {
 	c := a.group
 	if a.mayEndTLS(c) { // the handshake is not the broker's

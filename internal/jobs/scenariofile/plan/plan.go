@@ -29,9 +29,9 @@ type Plan struct {
 	Steps    []Step
 	Runner   Runner
 	Warnings []string
-	// Unapplied names the configs that the lab does not test, although they could affect clients. A run leaves them
-	// unchecked.
-	Unapplied []string
+	// Unchecked has the reasons why a run cannot pass, even if its steps do: what the lab does not test although it could
+	// affect clients, and the mistakes of the config-files.
+	Unchecked []string
 	// Untested, Mistakes and IdleListeners are about the config-files.
 	Untested      labconfig.Untested
 	Mistakes      mistakes.List
@@ -87,8 +87,8 @@ func New(path string, lab *topology.Lab, o Flags) (*Plan, error) {
 	}
 	p.Mistakes = mistakes.Find(lab)
 	p.IdleListeners = gateclients.FindIdle(lab)
-	ofScenario := slices.Concat(p.defaultSuperUsers(), p.ineffectiveDeletions(), p.IdleListeners.Lines())
-	p.Unapplied = slices.Concat(p.Mistakes.Unchecked(), p.Untested.UncheckedLines(), ofScenario)
+	ofScenario := slices.Concat(c.doubts, p.defaultSuperUsers(), p.ineffectiveDeletions(), p.IdleListeners.Lines())
+	p.Unchecked = slices.Concat(p.Mistakes.Unchecked(), p.Untested.UncheckedLines(), ofScenario)
 	p.Warnings = slices.Concat(p.Untested.WarningsBesideNote(c.warnings), ofScenario, p.Mistakes.Lines())
 	if err := p.addRunner(); err != nil {
 		return nil, err
@@ -102,13 +102,22 @@ type Flags struct {
 	Implemented kip.Implemented
 }
 
-// checker refuses what a plan cannot test, and collects warnings. It does not change the plan.
+// checker refuses what a plan cannot test, and collects warnings and doubts. It does not change the plan.
 type checker struct {
 	*Plan
 	warnings     []string
+	doubts       []string
 	idleTimeouts map[string][]time.Duration // by broker; the cache of [checker.idleTimeoutsOf]
 }
 
+// doubt records that the steps could pass without testing what the file says. The text ends with the edit that settles it.
+func (p *checker) doubt(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(p.doubts, text) {
+		p.doubts = append(p.doubts, text)
+	}
+}
+
+// warn records a remark: the verdict is right either way.
 func (p *checker) warn(format string, args ...any) {
 	p.warnings = append(p.warnings, fmt.Sprintf(format, args...))
 }

@@ -27,7 +27,7 @@ func isMemberProperty(key string) bool {
 	}, key)
 }
 
-// checkSubscribers refuses rebalances without a consumer group, and warns of group settings that nothing would test.
+// checkSubscribers refuses rebalances without a consumer group, and doubts group settings that nothing would test.
 func (p *checker) checkSubscribers() error {
 	var problems []error
 	for _, check := range p.Checks() {
@@ -38,26 +38,26 @@ func (p *checker) checkSubscribers() error {
 		}
 	}
 	for _, c := range p.groups() {
-		p.warnOfMemberProperties(c)
+		p.doubtMemberProperties(c)
 	}
-	p.warnOfGroupConfigs()
+	p.doubtGroupConfigs()
 	return errors.Join(problems...)
 }
 
-func (p *checker) warnOfMemberProperties(c *topology.Clients) {
+func (p *checker) doubtMemberProperties(c *topology.Clients) {
 	if !IsReal(c) || Subscribes(c) || !c.App.Consumer() {
 		return
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.App.Properties)) {
 		if isMemberProperty(key) {
-			p.warn("%s: %s has no effect, because the consumers of %s do not join their group: add subscribe: true",
+			p.doubt("%s: %s has no effect, because the consumers of %s do not join their group: add subscribe: true",
 				c.App.Places["properties."+key], key, c.Name)
 		}
 	}
 }
 
-// warnOfGroupConfigs warns of each group.* config of a broker that no client group would meet, unless a program could.
-func (p *checker) warnOfGroupConfigs() {
+// doubtGroupConfigs doubts each group.* config of a broker that no client group would meet, unless a program could.
+func (p *checker) doubtGroupConfigs() {
 	hasOthers := func(n topology.Node) bool { return n.Kind == topology.Exec || len(n.Expose) > 0 }
 	if p.RunsPrograms() || slices.ContainsFunc(p.File.Nodes, hasOthers) {
 		return
@@ -66,7 +66,8 @@ func (p *checker) warnOfGroupConfigs() {
 	for _, name := range p.File.ClientBrokers() {
 		n := p.File.NodeNamed(name)
 		for key := range n.Config {
-			if n.ConfigSource != nil && !n.IsFromFile(key) { // a production file has keys that no scenario is about
+			isOfScenario := n.ConfigSource != nil && !n.IsFromFile(key) // a production file has keys that no scenario is about
+			if isOfScenario && n.Config[key] != "" {
 				places[key] = cmp.Or(places[key], n.ConfigSource.Places[key])
 			}
 		}
@@ -78,7 +79,7 @@ func (p *checker) warnOfGroupConfigs() {
 	}
 	for _, key := range slices.Sorted(maps.Keys(places)) {
 		if meets, remedy := whoMeets(key); meets != nil && places[key] != "" && !slices.ContainsFunc(p.groups(), meets) {
-			p.warn("%s: no client group would meet %s: %s", places[key], key, remedy)
+			p.doubt("%s: no client group would meet %s: %s, or remove the key", places[key], key, remedy)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func (p *checker) checkPush() error {
 		case len(c.Push) > 0 && broker.Kind == topology.Kafka:
 			return fmt.Errorf("%s: group %s has push, which Apache Kafka does not support (KIP-1324)", c.At, c.Name)
 		case realapp.Pushes(c.App) && (broker.Kind == topology.Kafka || cmp.Or(broker.Config["client.config.policy.class.name"], "null") == "null"):
-			p.warn("%s: group %s will push nothing: that needs brokerlab's broker with "+
+			p.doubt("%s: group %s will push nothing: that needs brokerlab's broker with "+
 				"client.config.policy.class.name", c.At, c.Name)
 		}
 	}
@@ -59,7 +59,7 @@ func (p *checker) checkSteps() error {
 	var problems []error
 	for i := range p.Steps {
 		s := &p.Steps[i]
-		p.warnings = append(p.warnings, s.Warnings...)
+		p.doubts = append(p.doubts, s.Warnings...)
 		if err := p.checkAction(s); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", s.At, err))
 		}

@@ -95,14 +95,6 @@ func (e *Ending) observed(p *Program, expected int) (string, bool) {
 // Late is the ending of a program that still runs after a limit.
 func Late(limit time.Duration) *Ending { return &Ending{late: true, limit: limit} }
 
-// Abnormal says how a program has ended, unless that was with status 0 or by the runner's SIGTERM; otherwise it returns "".
-func (p *Program) Abnormal(e *Ending) string {
-	if observed, passed := e.observed(p, 0); !passed {
-		return observed
-	}
-	return ""
-}
-
 // Judge returns the checks of a program's status and output. It tells progress how far the search of the output has come.
 func (p *Program) Judge(ctx context.Context, kind string, want *topology.Exit, e *Ending, progress func(percent int64)) ([]verdict.CheckResult, error) {
 	p.Closed = true

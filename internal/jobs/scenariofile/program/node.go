@@ -1,7 +1,6 @@
 package program
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
@@ -31,16 +30,6 @@ func (p *Program) AwaitNode(ctx context.Context, node *netlab.Node, want *topolo
 		p.status = status.Reason
 		return status.PID == 0, errors.Join(err, tick())
 	})
-}
-
-// StopNode lets the lab stop the program of a node.
-func (p *Program) StopNode(ctx context.Context, node *netlab.Node) (*Ending, error) {
-	if err := node.Stop(ctx); err != nil {
-		return nil, err
-	}
-	status, err := node.Status(ctx)
-	p.status = cmp.Or(status.Reason, cleanExit)
-	return &Ending{signalled: true}, err
 }
 
 // FollowNode makes [Program.Finish] work for the program of a node, which has this PID or, with 0, has ended. It follows the node until

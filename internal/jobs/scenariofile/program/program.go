@@ -36,7 +36,7 @@ type Program struct {
 	ended  chan struct{}
 	status string // the exit status; valid once ended is closed
 	err    error  // why the program could not run; valid once ended is closed
-	// survivors receives the processes that have outlived a named program.
+	// survivors receives the processes that have outlived a background program.
 	survivors chan []process
 
 	endedEarlier bool // it ended before the current step
@@ -83,7 +83,7 @@ func Start(ctx context.Context, lab *netlab.Lab, s *plan.Step, dir string) (*Pro
 			p.status = cleanExit
 			p.err = err
 		}
-		p.markEnded(life, p.Name != "" && s.Program.Background)
+		p.markEnded(life, s.Program.Background)
 	}()
 	p.pid = <-started
 	return p, nil
