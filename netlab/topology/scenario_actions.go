@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // resolveAction resolves the step's action, whose key is at path.
@@ -54,18 +56,30 @@ func (r *stepResolver) resolveAction(path string, f *FileStep, step *Step) {
 }
 
 // resolveGroupAction checks that each client group of a "connect" or "disconnect" action is in the opposite state, and
-// records the new state.
+// records the new state. A group that is locked out can start again without a disconnect, which could hide a client that
+// is still connected.
 func (r *stepResolver) resolveGroupAction(path string, step *Step) {
 	isConnect := step.Action == ActionConnect
 	for _, name := range step.Names {
 		switch {
 		case !r.checkKnown(path, "client group", name, r.scope.Groups):
-		case isConnect && r.connected[name]:
+		case isConnect && r.connected[name] && !r.lockedOut[name]:
 			r.errorAt(path, "group %s is already started: disconnect it first", name)
 		case !isConnect && !r.connected[name]:
 			r.errorAt(path, "group %s is not started: connect it first", name)
 		}
 		r.connected[name] = isConnect
+	}
+}
+
+// noteLockouts records the groups for which a step requires NAME.connected: 0 or NAME.working: 0.
+func (r *stepResolver) noteLockouts(step *Step) {
+	r.lockedOut = map[string]bool{}
+	for _, c := range slices.Concat(step.Until, step.Assert) {
+		countsServed := c.Metric.Name == "connected" || c.Metric.Name == "working"
+		if countsServed && c.Op == condition.Equal && c.Value == 0 {
+			r.lockedOut[c.Prefix] = true
+		}
 	}
 }
 

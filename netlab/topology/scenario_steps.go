@@ -24,6 +24,7 @@ type stepResolver struct {
 	groups []Clients
 
 	connected map[string]bool         // by group name: whether it is connected
+	lockedOut map[string]bool         // by group name: whether the previous step requires that none of its clients is served
 	stopped   map[string]bool         // by node name: whether it is stopped
 	paused    map[string]bool         // by node name: whether it is paused
 	programs  map[string]bool         // by name of each program started so far: whether it is still running
@@ -92,6 +93,7 @@ func (r *stepResolver) resolveStep(path string, f *FileStep) Step {
 	step.Until = r.resolveChecks(path+".until", f.Until, &step, isUntil)
 	step.Assert = r.resolveChecks(path+".assert", f.Assert, &step, !isUntil)
 	r.checkWait(path, f, &step)
+	r.noteLockouts(&step)
 	// While a node is paused, warn about conditions that count only clients that cannot notice the pause.
 	isSilentCheck := func(c Check) bool { return r.countsOnlySilentClients(&Step{Action: ActionPause}, &c) }
 	anyNodePaused := slices.Contains(slices.Collect(maps.Values(r.paused)), true)

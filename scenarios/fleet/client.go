@@ -43,7 +43,8 @@ type client struct {
 	setupDeadline time.Time // the deadline of the whole setup; replaces timeout until the client is up
 	onClose       func()    // called after the socket is closed; must not block
 
-	answeredRound atomic.Int64 // the round (see [Activity.Unanswered]) in which the latest answered request was sent
+	answeredRound atomic.Int64              // the round (see [Activity.Unanswered]) in which the latest answered request was sent
+	reauthBegan   atomic.Pointer[time.Time] // of the latest re-authentication that has ended; nil before the first
 
 	mu  sync.Mutex
 	rec Record

@@ -49,6 +49,7 @@ type member struct {
 	waitingSince time.Time // when the member began, or will begin, to wait for a connection
 	client       *client   // the current attempt or connection; nil between connections
 	attemptedAt  time.Time // when that attempt began
+	loginAt      time.Time // the result of latestLogin when the last connection ended
 	target       Target
 	doubtedAt    time.Time // when [Population.Doubt] marked the connection; zero if it is not in doubt
 	sentAt       time.Time // when the request in flight was sent; zero if there is none

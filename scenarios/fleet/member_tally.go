@@ -174,6 +174,7 @@ func (m *member) countClosed(tally *Tally, r *Record) {
 		m.state = waiting
 		m.waitingSince = r.Ended
 	}
+	m.loginAt = m.latestLogin()
 	m.client = nil
 	m.sentAt = time.Time{}
 	m.throttled = false
@@ -205,6 +206,17 @@ func (m *member) countClosed(tally *Tally, r *Record) {
 	if m.app != nil {
 		m.app.reportConnectionFailure(tally, r, m.target.Name)
 	}
+}
+
+// latestLogin returns when the member began its latest attempt, or the latest re-authentication that has ended.
+func (m *member) latestLogin() time.Time {
+	if m.client == nil {
+		return m.loginAt
+	}
+	if began := m.client.reauthBegan.Load(); began != nil {
+		return *began
+	}
+	return m.attemptedAt
 }
 
 // markStopped marks the member as stopped. If it was still waiting to be admitted, for the first time or again, the
@@ -274,6 +286,9 @@ func (m *member) addResponsesToHealth(details *health.Details, now time.Time) {
 // addConnectionToTally counts the member's current connection or attempt, if any, in the tally's Open, Opening, Doubted
 // and Throttled. It also adds the latencies of the steps that have finished or are in progress.
 func (m *member) addConnectionToTally(tally *Tally, now time.Time) {
+	if m.client != nil || m.app == nil { // an application may never need a closed connection again
+		tally.Health.NoteLogin(m.latestLogin())
+	}
 	if m.client == nil {
 		return
 	}

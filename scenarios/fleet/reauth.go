@@ -41,6 +41,7 @@ func (c *client) reauthenticateIfDue() bool {
 	if errors.Is(err, errAbandoned) {
 		return false // the goroutine that interrupted the client is waiting to close it
 	}
+	c.reauthBegan.Store(&start)
 	if err != nil {
 		c.fail(err)
 		return false

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
-	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -41,9 +41,8 @@ type clientGroups struct {
 	step  *currentStep
 
 	population *withReal
-	whyWorkers string         // "" if the clients run in this process
-	started    map[string]int // the most clients of each group that had started at the end of a step
-	vanished   bool           // some clients have left without a packet, so brokers may still hold their slots
+	whyWorkers string // "" if the clients run in this process
+	vanished   bool   // some clients have left without a packet, so brokers may still hold their slots
 }
 
 // start creates the population, without clients. With 0 workers, the clients run in this process.
@@ -55,7 +54,12 @@ func (cg *clientGroups) start(ctx context.Context, s *stage.Stage, workers int, 
 	return errors.Join(err, cg.prepareReal(ctx, fleet.NewWorkerPopulation(started, seed)))
 }
 
+// connect starts the step's groups. One that still runs is locked out, and starts again.
 func (cg *clientGroups) connect(ctx context.Context, s *plan.Step) error {
+	running := slices.DeleteFunc(slices.Clone(s.Names), func(name string) bool { return !s.Before.Group(name).Running })
+	if err := each(running, func(name string) error { return cg.population.Disconnect(name, fleet.FIN) }); err != nil {
+		return err
+	}
 	groups, err := cg.connectReal(ctx, s.Names)
 	if err != nil || len(groups) == 0 {
 		return err
@@ -85,33 +89,6 @@ func (cg *clientGroups) renew(group string) error {
 func (cg *clientGroups) disconnect(s *plan.Step) error {
 	cg.vanished = cg.vanished || fleet.How(s.How) == fleet.Vanish
 	return each(s.Names, func(name string) error { return cg.population.Disconnect(name, fleet.How(s.How)) })
-}
-
-// countStarted records how many clients have started. A later step may disconnect them.
-func (cg *clientGroups) countStarted(groups verdict.Groups) {
-	for _, g := range groups {
-		if !g.IsStopped() {
-			cg.started[g.Spec.Name] = max(cg.started[g.Spec.Name], g.StartedClients())
-		}
-	}
-}
-
-// unstarted describes the clients that no step has covered, because they never started.
-func (cg *clientGroups) unstarted() []string {
-	var lines []string
-	for i := range cg.plan.Lab.Scenario.Clients {
-		c := &cg.plan.Lab.Scenario.Clients[i]
-		if cg.started[c.Name] == c.Count {
-			continue
-		}
-		line := fmt.Sprintf("%d of %d clients of group %s, not started by the end",
-			c.Count-cg.started[c.Name], c.Count, c.Name)
-		if cg.started[c.Name] > 0 && c.Rate == 0 && c.Parallel > 0 {
-			line += "; they were queued behind clients that waited for a connection, so raise or remove parallel"
-		}
-		lines = append(lines, line)
-	}
-	return lines
 }
 
 // usePasswords gives the step's groups the passwords of its state.

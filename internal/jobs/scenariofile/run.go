@@ -27,11 +27,12 @@ type run struct {
 	watcher Watcher
 	began   time.Time
 
-	step      *currentStep
-	marks     stepMarks
-	ledger    *verdict.Ledger
-	inspected time.Time
-	endedNode string // at the last inspection, a node that had ended before its await; "": none
+	step       *currentStep
+	marks      stepMarks
+	ledger     *verdict.Ledger
+	inspected  time.Time
+	limitsRead map[string]limitsReading // by broker; the cache of [run.holdQueues]
+	endedNode  string                   // at the last inspection, a node that had ended before its await; "": none
 
 	// The lab, and the parts that change it. These and the parts below are nil until the lab is up.
 	live     *netlab.Lab
@@ -52,7 +53,7 @@ type run struct {
 
 func newRun(s *Scenario, w Watcher) *run {
 	return &run{
-		Scenario: s, watcher: w, began: time.Now(), ledger: verdict.NewLedger(s.plan),
+		Scenario: s, watcher: w, began: time.Now(), ledger: verdict.NewLedger(s.plan), limitsRead: map[string]limitsReading{},
 		step: &currentStep{state: s.plan.Steps[0].Before, watcher: w, stepsInFile: len(s.plan.Steps)},
 	}
 }
@@ -93,7 +94,7 @@ func (r *run) all(ctx context.Context) (verdict.Outcome, string) {
 		r.timeline.markStep(ctx, began, r.ledger.Tallies)
 		r.Result.Steps = append(r.Result.Steps, *result)
 		result.attach(r.lab.Scenario.Clients, r.ledger.Tallies)
-		r.clients.countStarted(r.groups())
+		r.ledger.CountStarted()
 		r.watcher.StepEnded(result)
 		if result.Outcome != verdict.Passed {
 			return result.Outcome, result.Message
@@ -144,7 +145,7 @@ func (r *run) assemble(live *netlab.Lab) {
 	r.heaps = &heapWatches{nodes: r.nodes, byNode: map[string]heapWatch{}}
 	r.cpu = &cpuMeter{nodes: r.nodes}
 	r.clients = &clientGroups{
-		plan: r.plan, live: live, nodes: r.nodes, step: r.step, whyWorkers: r.whyWorkers, started: map[string]int{},
+		plan: r.plan, live: live, nodes: r.nodes, step: r.step, whyWorkers: r.whyWorkers,
 	}
 	r.timeline = &timeline{
 		title: r.Result.Title(), plan: r.plan, live: live, nodes: r.nodes, reader: r.brokers, step: r.step,
@@ -174,5 +175,7 @@ func (r *run) refresh(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.take()
+	err := r.take()
+	r.holdQueues(ctx)
+	return err
 }

@@ -207,6 +207,7 @@ func (r *run) awaitFlight(ctx context.Context, groups []string, progress func(st
 	}
 	_, err = wait.PollAt(ctx, r.pollPause(), r.evidenceTimeout(r.step.planned), func() (bool, error) {
 		takeErr := r.take()
+		r.holdQueues(ctx)
 		left := ending.Awaited()
 		if left != "" {
 			progress("waiting for " + left)
@@ -214,6 +215,6 @@ func (r *run) awaitFlight(ctx context.Context, groups []string, progress func(st
 		return left == "", takeErr
 	})
 	r.ledger.Recheck()
-	r.clients.countStarted(r.groups())
+	r.ledger.CountStarted()
 	return awaited, err
 }

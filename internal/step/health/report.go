@@ -55,6 +55,9 @@ type Details struct {
 	// OldestAttempt is when the oldest connection or attempt that has not ended began. It is zero if there is none, and
 	// for a library, which does not tell.
 	OldestAttempt time.Time
+	// OldestLogin is the earliest time at which a client began its latest attempt or re-authentication, whether that
+	// succeeded or not. Of an application, only the connections that have not ended count.
+	OldestLogin time.Time
 	// Oldest is the operation that has been waiting longest, among the applications that do not work.
 	Oldest Operation
 	// Problem is the latest error or warning since the request of Oldest last succeeded.
@@ -106,6 +109,7 @@ func (d *Details) Extend(later *Details) {
 	d.Failing = later.Failing
 	d.Postponed = later.Postponed
 	d.OldestAttempt = later.OldestAttempt
+	d.OldestLogin = later.OldestLogin
 	d.Oldest = later.Oldest
 	d.Problem = later.Problem
 	d.addEvents(later)
@@ -125,6 +129,7 @@ func (d *Details) Add(other *Details) {
 	d.Failing += other.Failing
 	d.Postponed += other.Postponed
 	d.NoteAttempt(other.OldestAttempt)
+	d.NoteLogin(other.OldestLogin)
 	if other.Oldest.Wait > d.Oldest.Wait {
 		d.Oldest = other.Oldest
 		d.Problem = other.Problem
@@ -150,11 +155,17 @@ func (d *Details) NoteResponse(began time.Time) {
 }
 
 // NoteAttempt records a connection or attempt that began at this time, and has not ended. It ignores the zero time.
-func (d *Details) NoteAttempt(began time.Time) {
-	isOlder := d.OldestAttempt.IsZero() || began.Before(d.OldestAttempt)
-	if isOlder && !began.IsZero() {
-		d.OldestAttempt = began
+func (d *Details) NoteAttempt(began time.Time) { d.OldestAttempt = earlier(d.OldestAttempt, began) }
+
+// NoteLogin records when a client began its latest attempt or re-authentication. It ignores the zero time.
+func (d *Details) NoteLogin(began time.Time) { d.OldestLogin = earlier(d.OldestLogin, began) }
+
+// earlier returns the earlier of two times. A zero time stands for none.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
 	}
+	return a
 }
 
 func (d *Details) addEvents(other *Details) {

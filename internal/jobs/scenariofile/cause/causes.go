@@ -15,6 +15,7 @@ func causes() []func(*Evidence) []verdict.Finding {
 		// These explain only a count that is too high.
 		excessConnections,
 		excessAttempts,
+		keptLogins,
 
 		// These keep clients out even if every node and link works.
 		deniedRequests,

@@ -64,6 +64,17 @@ func accessExamples() []example {
 			want: "allow WRITE TOPIC:t [a] step 0",
 		},
 		{
+			name: "connections that outlive their password", find: keptLogins,
+			lab:   oneBroker + "clients: {a: {count: 2, listener: SASL_SSL, user: alice, mechanism: SCRAM-SHA-512}}\n",
+			steps: []string{connectGroup, "{password: {alice: fresh}, for: 2s, assert: {a.connected: 0}}"},
+			observe: func(e *Evidence) {
+				e.Groups[0].Connected = 2
+				failed := &verdict.CheckResult{Outcome: verdict.Failed, Value: new(2.0)}
+				e.Unmet = []verdict.Unmet{{Condition: &e.Step.Assert[0], Result: failed}}
+			},
+			want: "config connections.max.reauth.ms [a] step 2",
+		},
+		{
 			name: "a listener of the other address family", find: unboundAddresses,
 			lab: ipv4Only + "clients: {a: {count: 2, from: 'fd00:1::/64'}}\n", steps: []string{connectGroup},
 			observe: func(e *Evidence) { e.Groups[0].History.Served = false },

@@ -1,6 +1,7 @@
 package cause
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
@@ -46,6 +47,14 @@ func fullLimits(brokers []*brokerLimits, groups verdict.Groups) []verdict.FullLi
 		}
 	}
 	return limits
+}
+
+// IsFull reports whether a limit on open connections leaves a listener without a free slot.
+func (l *Limits) IsFull(listener string) bool {
+	return slices.ContainsFunc(l.Usage.Listeners, func(own observe.Listener) bool {
+		isFullTotal := func(total observe.Listener) bool { return total.Full != "" && own.Shares(&total) }
+		return strings.EqualFold(own.Name, listener) && (own.Full != "" || slices.ContainsFunc(l.Usage.Totals, isFullTotal))
+	})
 }
 
 // beyondLimit returns how many open connections have no slot, such as the one that a blocked acceptor holds.

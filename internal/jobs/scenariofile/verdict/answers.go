@@ -50,12 +50,12 @@ func (l *Ledger) judgeAnswers(passed []topology.Check) {
 		case a.isLockoutExpected:
 			a.unchecked = ""
 		case bound >= 0 && g.withoutResponse() > 0:
-			remedy := g.healthyCondition("") + " to that step"
+			remedy := fmt.Sprintf("{%s.%s: 100%%} to that step's until", g.Spec.Name, g.healthMetric())
 			if l.step.For > 0 { // a step cannot have both for and until
-				remedy = g.healthMetric() + ": 100% to that step's assert"
+				remedy = fmt.Sprintf("{%s.%s: 100%%} to that step's assert", g.Spec.Name, g.healthMetric())
 			}
 			a.unchecked = l.describeUncoveredClients(&passed[bound], g, g.withoutResponse()) +
-				"they were not served; add " + remedy + ", or assert a lower number for that group in a later step"
+				"they were not served; if they should be, add " + remedy + "; otherwise a later step must expect their lockout"
 		}
 		l.answers[g.Spec.Name] = a
 	}
@@ -85,7 +85,8 @@ func (l *Ledger) StopWaiting(c *topology.Check) {
 		if n := g.flight.later; mayNotBeDue && n > 0 {
 			g.answers.isNotDue = true
 			g.answers.unchecked = l.describeUncoveredClients(c, g, n) +
-				fmt.Sprintf("their first request was not due within %v; shorten every, or give the step a longer %s", g.timeout, waitKey)
+				fmt.Sprintf("their first request was not due within %v; shorten every, or give the step %s: %v",
+					g.timeout, waitKey, g.Round+g.startTime()+2*SettleTime)
 			l.answers[g.Spec.Name] = g.answers
 		}
 	}

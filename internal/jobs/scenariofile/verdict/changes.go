@@ -37,6 +37,9 @@ type untriedChange struct {
 // isMet reports whether the change has taken effect for the group, with no quota window or reconnect outstanding.
 func (c *untriedChange) isMet() bool { return c.state() >= awaitsCondition }
 
+// needsNewStart reports whether only a new start of the group's applications makes them meet the change.
+func (c *untriedChange) needsNewStart() bool { return c.needs.Reconnects && len(c.needs.Brokers) == 0 }
+
 // noteChange records the change of the current step for each group that it affects, running or not.
 func (l *Ledger) noteChange() {
 	for i := range l.plan.File.Scenario.Clients {
@@ -98,17 +101,30 @@ func (l *Ledger) noteNewConnections() {
 	}
 }
 
-// noteReconnects records the changes on brokers that a group has met because none of its connections is older.
+// noteReconnects records the changes on brokers that a group has met, because none of its connections is older or each
+// client has tried to log in since.
 func (l *Ledger) noteReconnects(period *Group) {
-	if period.stopped || period.GaveUp > 0 || period.established() == 0 {
+	if period.stopped {
 		return
 	}
+	isServed := period.GaveUp == 0 && period.established() > 0
 	for _, c := range l.untried[period.Spec.Name] {
 		hasOnlyNewConnections := c.wasLockedOut || period.Health.OldestAttempt.After(c.since)
-		if hasOnlyNewConnections && len(c.needs.Brokers) > 0 {
+		haveAllTried := c.hasBeenTriedByAll(period)
+		if len(c.needs.Brokers) > 0 && (isServed && hasOnlyNewConnections || haveAllTried) {
 			c.needs.Reconnects = false
+			c.awaitsLogin = c.awaitsLogin && (!haveAllTried || period.Opening > 0)
 		}
 	}
+}
+
+// hasBeenTriedByAll reports whether each client has begun a login since the change. A re-authentication keeps its
+// connection, so it meets only a new password.
+func (c *untriedChange) hasBeenTriedByAll(period *Group) bool {
+	oldest := period.Health.OldestAttempt
+	hasOldConnection := !oldest.IsZero() && !oldest.After(c.since)
+	isOfPassword := len(c.step.Passwords) > 0
+	return period.Health.OldestLogin.After(c.since) && (isOfPassword || !hasOldConnection)
 }
 
 // noteTime records the changes that take effect as time passes: a quota after its window, and a change that needs new

@@ -71,6 +71,9 @@ func TestAChangeStaysUntriedUntilTheGroupHasMetItAndWasChecked(t *testing.T) {
 		{app, "{password: {alice: x}}, {restart: b}" + check, true},
 		{app, "{use-password: {a: x}}, {restart: b}" + check, false}, // an application keeps its own credentials
 		{app, "{use-password: {a: x}}, " + reconnect, true},
+		{app, "{use-password: {a: x}}", false},
+		{app, "{trust: {a: [lab]}}" + check, false},
+		{"app: java-producer, topic: t, listener: SSL, user: alice", "{certificate: {user: alice}}, {restart: b}" + check, false},
 	} {
 		if got := uncheckedAfter(t, c.group, c.steps, served); (len(got) == 0) != c.tried {
 			t.Errorf("%s; %s: unchecked = %q, want tried: %t", c.group, c.steps, got, c.tried)

@@ -10,10 +10,43 @@ import (
 )
 
 // exclusion records that a passed condition has expected a group to be kept out, and that it has not been served since.
-// It only chooses the steps that a run suggests.
 type exclusion struct {
 	step      int    // of that condition; 0 if the group is not kept out
 	condition string // the keys of a step that passes if the group is still kept out after a new connect
+	isByLogin bool   // a login has failed, and all clients of a group have the same credentials
+}
+
+// lockout says whether a whole group was kept out at the latest reading that could tell.
+type lockout struct {
+	isTotal bool // no client is served
+	// isTrying is set if each client would notice that it is let in: it is an application, its requests are denied, or
+	// it waits in an attempt.
+	isTrying bool
+}
+
+func (o *lockout) add(period *Group) {
+	if period.Spec.App != nil { // it is undecided at the start of each step
+		o.isTotal = period.NotWorking() == period.Spec.Count || o.isTotal && period.Working == 0
+		o.isTrying = true
+		return
+	}
+	allFail := period.Health.Failing == period.Spec.Count && period.Health.Unanswered == 0
+	o.isTotal = period.Connected == 0 || allFail
+	o.isTrying = period.GaveUp+period.NotDue == 0 && period.Waiting <= period.Opening
+}
+
+// staysLockedOutAfter reports whether a condition has expected the group's lockout since a change, and all its clients
+// are still kept out. New connections would show no more.
+func (g *Group) staysLockedOutAfter(c *untriedChange) bool {
+	h := &g.History
+	isExpected := h.exclusion.step >= c.step.Number
+	hasTried := !c.needs.Reconnects || h.lockout.isTrying && !c.needsNewStart()
+	return isExpected && h.lockout.isTotal && hasTried
+}
+
+// isExpectedLockedOut reports whether a condition has expected that none of the group's clients is served.
+func (g *Group) isExpectedLockedOut() bool {
+	return g.isExcluded() && (g.History.lockout.isTotal || g.History.exclusion.isByLogin)
 }
 
 // noteExclusions applies the passed conditions of a step. An outage that a fault explains is no exclusion.
@@ -33,10 +66,13 @@ func (l *Ledger) noteExclusions(passed []topology.Check) {
 			exclude(`until: {%s.denied: "> 0"}`, g.Spec.Name)
 		case isExpected && g.Counts[fleet.CountFailed] > 0:
 			exclude(`until: {%s.failed: "> 0"}`, g.Spec.Name)
+			h.exclusion.isByLogin = true
 		case g.Lacking()+g.Health.Failing == 0:
 			h.exclusion = exclusion{}
 		case isExpected && g.Lacking() > 0 && !l.awaitsFaultRecovery(g):
 			exclude("for: 5s, assert: {%s.%s: %d}", g.Spec.Name, g.healthMetric(), g.Spec.Count-g.Lacking())
+		case isExpected && g.isExcluded():
+			h.exclusion.step = l.step.Number
 		}
 	}
 }

@@ -41,6 +41,7 @@ type flight struct {
 	overdue      int       // the clients that have waited too long for a connection to be in flight
 	responsesDue time.Time // by then, each client that is connected now should have had a response
 	isRamping    bool      // the group's rate still holds clients back
+	isQueueStuck bool      // parallel holds clients back, and all attempts before them are overdue
 }
 
 func (f flight) arriving() int { return f.connecting + f.queued }
@@ -76,8 +77,9 @@ func (l *Ledger) flightOf(g *Group) flight {
 			f.connecting++
 		}
 	}
-	isQueueStuck := f.connecting == 0 && g.Opening > 0 && f.overdue > 0
-	if hasQueue && !isCutOff && !isQueueStuck {
+	areAllOverdue := f.connecting == 0 && g.Opening > 0 && f.overdue > 0
+	f.isQueueStuck = hasQueue && !isCutOff && areAllOverdue
+	if hasQueue && !isCutOff && !areAllOverdue {
 		f.queued = g.NotDue
 	}
 

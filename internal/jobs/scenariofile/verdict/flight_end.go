@@ -76,7 +76,7 @@ func (l *Ledger) dropsSinceLastStep() Tallies {
 }
 
 // withoutOutcome describes the clients that an [Ending] has waited for in vain.
-func (g *Group) withoutOutcome() []string {
+func (l *Ledger) withoutOutcome(g *Group) []string {
 	n := g.History.service.withoutOutcome
 	if n == 0 {
 		return nil
@@ -85,6 +85,6 @@ func (g *Group) withoutOutcome() []string {
 	if g.Requests && g.Spec.App == nil && g.Spec.Acks != "0" {
 		keys += fmt.Sprintf(", assert: {%s.errors: 0}", g.Spec.Name)
 	}
-	return []string{fmt.Sprintf("%d of %d clients of group %s, still without a connection or a first response at the end; "+
-		"add the step {%s} while they run", n, g.Spec.Count, g.Spec.Name, keys)}
+	return []string{fmt.Sprintf("%d of %d clients of group %s, still without a connection or a first response at the end; %s",
+		n, g.Spec.Count, g.Spec.Name, l.addWhileRunning(g, "{"+keys+", timeout: 2m}"))}
 }

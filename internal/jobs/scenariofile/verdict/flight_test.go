@@ -276,7 +276,7 @@ func TestClientsWithoutAnOutcomeWhenTheEndStopsWaitingAreUnchecked(t *testing.T)
 	} {
 		l := ledgerInFlight(t, c.group, afterUntil, topology.Link{}, c.tally)
 		l.BeginEnding([]string{"a"}).Close()
-		if got := l.Groups()[0].unexpectedlyUnserved(); len(got) != c.unchecked {
+		if got := l.unexpectedlyUnserved(l.Groups()[0]); len(got) != c.unchecked {
 			t.Errorf("%s: unchecked = %q, want %d entries", name, got, c.unchecked)
 		}
 	}

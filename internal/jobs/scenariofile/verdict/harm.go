@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
@@ -71,20 +72,21 @@ func (k harmKind) countIn(g *Group) int {
 
 // harmEpisode is harm of one kind to one group, without a recovery in between.
 type harmEpisode struct {
-	count     int        // the events that no upper bound has covered
-	from      *plan.Step // the step of the first of them
-	lastError string
-	expected  bool
-	inStep    int  // how many of count are from the current step
-	hasFault  bool // a step has injected one
-	excused   int  // how many further events that fault explains
+	count        int        // the events that no upper bound has covered
+	from         *plan.Step // the step of the first of them
+	outlastsFrom bool       // the group had not recovered at the end of that step
+	lastError    string
+	expected     bool
+	inStep       int  // how many of count are from the current step
+	hasFault     bool // a step has injected one
+	excused      int  // how many further events that fault explains
 }
 
 // harmLog is the harm to one group.
 type harmLog struct {
 	current [harmKinds]harmEpisode
-	// first has the first episode that has ended although nothing expected it.
-	first [harmKinds]harmEpisode
+	// ended has the episodes that have ended although nothing expected them.
+	ended [harmKinds][]harmEpisode
 	// tolerated is set from a passed upper bound that has counted some of the harm, until the next step begins.
 	tolerated [harmKinds]bool
 	isBehind  bool // the group was throttled and behind at behindAt, and that is recent
@@ -151,6 +153,7 @@ func (l *Ledger) noteHarm(period *Group, now time.Time) {
 		}
 		if s.count == 0 {
 			s.from = l.step
+			s.outlastsFrom = l.betweenSteps != nil
 		}
 		s.count += n
 		s.inStep += n
@@ -203,8 +206,10 @@ func (l *Ledger) judgeHarms(passed []topology.Check, results []CheckResult) {
 			s.count -= min(tolerated, s.inStep)
 			lasts := kind == backlogs && (log.isBehind || g.WasThrottled())
 			if g.hasRecovered() && !lasts {
-				log.first[kind] = log.unexpected(kind)
+				log.ended[kind] = log.unexpected(kind)
 				*s = harmEpisode{}
+			} else {
+				s.outlastsFrom = s.count > 0
 			}
 		}
 	}
@@ -218,41 +223,46 @@ func (g *Group) hasRecovered() bool {
 	return g.Connected > 0 && g.Health.Failing+g.Health.Unanswered+g.Unconfirmed == 0
 }
 
-// unexpected returns the first episode of a kind that nothing has covered, or one with the count 0.
-func (log *harmLog) unexpected(kind harmKind) harmEpisode {
-	if log.first[kind].count > 0 || log.current[kind].expected {
-		return log.first[kind]
+// unexpected returns the episodes of a kind that nothing has covered.
+func (log *harmLog) unexpected(kind harmKind) []harmEpisode {
+	if s := log.current[kind]; s.count > 0 && !s.expected {
+		return append(slices.Clip(log.ended[kind]), s)
 	}
-	return log.current[kind]
+	return log.ended[kind]
 }
 
 // unexpectedHarm describes the harm to a group that the file does not expect.
 func (l *Ledger) unexpectedHarm(g *Group) []string {
-	const remedy = "and no condition expects that; assert {%[1]s.%[2]s: 0} %[3]s to fail on it, " +
-		`or {%[1]s.%[2]s: "> 0"} to expect it`
 	name := g.Spec.Name
 	log := l.harmOf(name)
 	var lines []string
-	describe := func(s harmEpisode, noun, metric string) {
-		if s.count > 0 {
-			lines = append(lines, fmt.Sprintf("group %s had %s, the first in step %d (line %d) and the last with %s, ",
-				name, textfmt.Plural(s.count, noun), s.from.Number, s.from.At.Line, report.Clean(s.lastError))+
-				fmt.Sprintf(remedy, name, metric, "in a step that waits"))
+	describe := func(kind harmKind, noun, metric string) {
+		episodes := log.unexpected(kind)
+		if len(episodes) == 0 {
+			return
 		}
+		count := 0
+		var remedies []string
+		for _, s := range episodes {
+			count += s.count
+			remedies = append(remedies, l.expectEpisode(s, name+"."+metric))
+		}
+		first := episodes[0].from
+		lines = append(lines, fmt.Sprintf("group %s had %s, the first in step %d (line %d) and the last with %s, "+
+			"and no condition expects that; assert {%[1]s.%[6]s: 0} to fail on it, or to expect it, %s",
+			name, textfmt.Plural(count, noun), first.Number, first.At.Line, report.Clean(episodes[len(episodes)-1].lastError),
+			metric, strings.Join(remedies, ", and ")))
 	}
 	if g.Spec.Acks == "0" {
-		describe(log.unexpected(denials), "denied request", "dropped")
-		describe(log.unexpected(failures), "dropped connection", "dropped")
+		describe(denials, "denied request", "dropped")
+		describe(failures, "dropped connection", "dropped")
 	} else {
-		describe(log.unexpected(denials), "denied request", "denied")
-		describe(log.unexpected(failures), "error", "errors")
+		describe(denials, "denied request", "denied")
+		describe(failures, "error", "errors")
 	}
 	if log.isBehind && !log.current[backlogs].expected && !log.tolerated[backlogs] {
-		advice := "and no condition expects that; give the last step a longer for, and a condition on working or records"
-		if g.Spec.App == nil && g.WasThrottled() {
-			advice = fmt.Sprintf(remedy, name, "throttled", "in the last step")
-		}
-		lines = append(lines, fmt.Sprintf("group %s is throttled and behind at the end, %s", name, advice))
+		lines = append(lines, fmt.Sprintf("group %s is throttled and behind at the end, and no condition expects that; "+
+			"to expect it, %s", name, g.expectBacklog()))
 	}
 	return lines
 }

@@ -25,11 +25,13 @@ type History struct {
 	startedIn         int // the step that began its latest run
 	service           service
 	exclusion         exclusion
+	lockout           lockout
 	ranFrom, ranUntil time.Time // its latest run, as far as it was observed
 
 	connectedAt  time.Time // the latest reading with a new connection
 	allStartedAt time.Time // the first reading at which rate or parallel no longer held clients back, if they ever did
 	isStarting   bool      // they did at the latest reading
+	isQueueHeld  bool      // see [Ledger.HoldQueue]
 }
 
 func (l *Ledger) history(group string) *History {
@@ -71,6 +73,7 @@ func (h *History) add(period *Group, now time.Time) {
 		h.ranUntil = now
 	}
 	h.service.unserved = period.overdue()
+	h.lockout.add(period)
 	if period.credentialChecks() > 0 {
 		h.connectedAt = now
 	}

@@ -36,6 +36,8 @@ type Ledger struct {
 	histories map[string]*History
 	// checked has the groups that a passed condition has covered.
 	checked map[string]bool
+	// started has, by group, the most clients that had started at the end of a step.
+	started map[string]int
 	// attempts counts the connection attempts of all groups in all steps.
 	attempts int
 	// lastAttempt has, by group, when a connection attempt last began or ended.
@@ -60,7 +62,7 @@ type Ledger struct {
 func NewLedger(p *plan.Plan) *Ledger {
 	return &Ledger{
 		plan: p, untried: map[string][]*untriedChange{}, checked: map[string]bool{}, lastAttempt: map[string]time.Time{},
-		answers: map[string]answers{}, harms: map[string]*harmLog{}, histories: map[string]*History{},
+		answers: map[string]answers{}, harms: map[string]*harmLog{}, histories: map[string]*History{}, started: map[string]int{},
 	}
 }
 
@@ -105,14 +107,11 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 
 // Add adds what the clients have seen since the last call to the current step. readAt is when that reading began.
 func (l *Ledger) Add(later Tallies, readAt time.Time) {
-	l.Tallies.Extend(later)
-	if l.betweenSteps != nil {
-		l.betweenSteps.Extend(later)
-	}
 	l.readAt = readAt
 	now := time.Now()
 	for name, t := range later {
 		period := &Group{Tally: t, Spec: l.plan.Group(name), stopped: l.step.After.Group(name).Disconnected}
+		l.applyHold(period)
 		period.flight = l.flightOf(period)
 		l.noteAnswers(period)
 		l.noteReconnects(period)
@@ -122,6 +121,10 @@ func (l *Ledger) Add(later Tallies, readAt time.Time) {
 		if t.Counts[fleet.CountAttempts]+t.Counts[fleet.CountOpened]+t.Counts[fleet.CountRefused] > 0 {
 			l.lastAttempt[name] = now
 		}
+	}
+	l.Tallies.Extend(later)
+	if l.betweenSteps != nil {
+		l.betweenSteps.Extend(later)
 	}
 	l.noteTime(now)
 }

@@ -150,12 +150,23 @@ func isFalseAt(c *topology.Check, value float64) bool {
 	return c.Check(condition.Exactly(value, "")).Outcome == condition.Failed
 }
 
-// unexpectedlyUnserved describes the group's clients that are not served at the end, unless the file expects that.
-func (g *Group) unexpectedlyUnserved() []string {
+// isUnexpectedlyUnserved reports whether more of the group's clients lack service at the end than the file expects.
+func (g *Group) isUnexpectedlyUnserved() bool {
 	s := g.History.service
-	if s.isCovered || s.unserved <= s.expected {
-		return g.withoutOutcome()
+	return !s.isCovered && s.unserved > s.expected
+}
+
+// unexpectedlyUnserved describes the group's clients that are not served at the end, unless the file expects that.
+func (l *Ledger) unexpectedlyUnserved(g *Group) []string {
+	if !g.isUnexpectedlyUnserved() {
+		return l.withoutOutcome(g)
 	}
-	return []string{fmt.Sprintf("%d of %d clients of group %s, not %s at the end; "+
-		"add a condition on %[3]s.%[4]s to the last step in which they run", s.unserved, g.Spec.Count, g.Spec.Name, g.healthMetric())}
+	all := fmt.Sprintf("{until: {%s.%s: 100%%}, timeout: 2m}", g.Spec.Name, g.healthMetric())
+	remedy := "to wait for them, " + l.addWhileRunning(g, all)
+	if !l.mayStillBeServed(g) {
+		remedy = fmt.Sprintf("require {%s.%s: 100%%} to fail with the cause, or to expect it, %s",
+			g.Spec.Name, g.healthMetric(), l.addWhileRunning(g, "{"+l.expectUnserved(g)+"}"))
+	}
+	return []string{fmt.Sprintf("%d of %d clients of group %s, not %s at the end; %s",
+		g.History.service.unserved, g.Spec.Count, g.Spec.Name, g.healthMetric(), remedy)}
 }

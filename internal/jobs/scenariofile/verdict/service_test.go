@@ -34,7 +34,7 @@ func TestClientsAndApplicationsThatAreNotServedAtTheEndAreUnchecked(t *testing.T
 	} {
 		for group, metric := range map[string]string{producer: "connected", "app: java-producer, topic: t": "working"} {
 			l := ledgerAfter(t, group, strings.ReplaceAll(c.steps, "HEALTH", metric), c.letters)
-			if got := l.Groups()[0].unexpectedlyUnserved(); len(got) != c.unchecked {
+			if got := l.unexpectedlyUnserved(l.Groups()[0]); len(got) != c.unchecked {
 				t.Errorf("%s; %+v: unchecked = %q", group, c, got)
 			}
 		}
@@ -120,7 +120,7 @@ func TestAWaitForEvidenceDoesNotMakeALooseBoundExpectALockout(t *testing.T) {
 		l.EndWait()
 		l.Add(Tallies{"a": periodOf('k')}, time.Now())
 		l.Pass([]CheckResult{{Outcome: Passed}})
-		if got := l.Groups()[0].unexpectedlyUnserved(); len(got) != unchecked {
+		if got := l.unexpectedlyUnserved(l.Groups()[0]); len(got) != unchecked {
 			t.Errorf("records %s: unchecked = %q, want %d entries", bound, got, unchecked)
 		}
 	}

@@ -1,0 +1,223 @@
+package verdict
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+)
+
+// This file writes the steps and conditions that settle what is unchecked. Users paste them, so they must pass on a run
+// like the one that has ended. A step without a place belongs at the end of the file.
+
+// allGroups stands for the names of the groups that get the same advice. No name can have it.
+const allGroups = "\x00"
+
+// needsPrefix reports whether a condition that fits one group could be false or refused for another.
+func (l *Ledger) needsPrefix(all Groups) bool {
+	return len(all) > 1 && slices.ContainsFunc(all, func(g *Group) bool {
+		isOtherKind := g.healthMetric() != all[0].healthMetric() || g.stalls() || g.Spec.Acks == "0"
+		isHarmed := g.isExcluded() || g.History.service.unserved+g.NotDue > 0 || g.WasThrottled() || l.isDenied(g)
+		return isOtherKind || isHarmed
+	})
+}
+
+// explain returns why a group has not tried a change, and which steps would make it do so. prefix comes before the
+// metrics of their conditions.
+func (l *Ledger) explain(c *untriedChange, g *Group, prefix string) (problem, remedy string) {
+	expected := l.expectedCondition(g, prefix)
+	connect := fmt.Sprintf("{connect: %s, %s}", allGroups, expected)
+	reconnect := fmt.Sprintf("add the steps {disconnect: %s} and ", allGroups)
+	unlessLetIn := ""
+	if g.isExcluded() && g.History.exclusion.step < c.step.Number {
+		unlessLetIn = fmt.Sprintf("; if the change should let it in, end with {%s} instead", g.healthyCondition(prefix))
+	}
+	switch state := c.state(); {
+	case g.stopped && state == awaitsRecovery:
+		return "it was disconnected before all its clients were seen unharmed", "add the step " + connect + unlessLetIn
+	case g.stopped:
+		return "it is disconnected, and has not tried the change", "add the step " + connect + unlessLetIn
+	case g.isExpectedLockedOut():
+		return "no condition says that it is still locked out", g.expectLockout(c, connect) + unlessLetIn
+	case state == awaitsReconnect && l.plan.RevokedPassword(l.step, g.Spec) != nil:
+		return l.explainOldPassword(g, reconnect)
+	case state == awaitsReconnect:
+		return "its clients have not connected since", reconnect + connect + unlessLetIn
+	case state == awaitsWindow && g.isExcluded():
+		return "it has not run for a whole quota window", fmt.Sprintf("add the steps {for: %v} and {%s}", c.needs.Window, expected)
+	case state == awaitsWindow:
+		return "it has not run for a whole quota window",
+			fmt.Sprintf("add the step {for: %v, assert: {%s%s}}", c.needs.Window, prefix, g.quotaCondition())
+	case g.isExcluded(): // some of its clients may have given up
+		return "no condition says that it is still kept out", reconnect + connect + unlessLetIn
+	case state == awaitsCondition:
+		return "no condition has covered it since", fmt.Sprintf("add the step {%s}", expected)
+	}
+	return cmp.Or(g.describeHarm(nil), "it had not recovered") + " afterwards, and no condition says so", g.awaitRecovery(prefix)
+}
+
+// expectLockout returns the steps that show that a group is still locked out after a change. They have no disconnect,
+// which would hide a client that has stayed connected. connect is the step that starts the group again.
+func (g *Group) expectLockout(c *untriedChange, connect string) string {
+	noneServed := fmt.Sprintf("{until: {%s.%s: 0}}", g.Spec.Name, g.healthMetric())
+	isDenied := g.Connected > 0 && !g.History.exclusion.isByLogin
+	switch {
+	case g.Spec.App != nil && !c.needsNewStart():
+		return "add the step " + noneServed
+	case g.Spec.App == nil && isDenied:
+		return fmt.Sprintf("add the step {%s}", g.History.exclusion.condition)
+	}
+	return "add the steps " + noneServed + " and " + connect
+}
+
+// explainOldPassword is [Ledger.explain] for a group whose next login fails. reconnect begins the steps that connect it again.
+func (l *Ledger) explainOldPassword(g *Group, reconnect string) (problem, remedy string) {
+	const keepIt = "give it the new one with use-password, or to expect "
+	name := g.Spec.Name
+	if session := l.plan.Applied(l.step.After, g.Spec.Broker, g.Spec, plan.SessionConfig).Duration(); session != plan.Never {
+		return "its clients have the old password, and have not logged in since", fmt.Sprintf(
+			keepIt+"its lockout, add the step {until: {%s.%s: 0}, timeout: %v}", name, g.healthMetric(), session+g.Round+time.Minute)
+	}
+	return "its clients have the old password, and stay connected without " + plan.SessionConfig, fmt.Sprintf(
+		keepIt+"only that new logins fail, %s{connect: %s, for: 5s, assert: {%s.%s: 0}}", reconnect, allGroups, name, g.healthMetric())
+}
+
+// expectedCondition returns the keys of a step that passes if the group stays as it is, also after a new connect.
+func (l *Ledger) expectedCondition(g *Group, prefix string) string {
+	switch {
+	case g.isExcluded():
+		return g.History.exclusion.condition
+	case l.isDenied(g):
+		return fmt.Sprintf(`until: {%s.denied: "> 0"}`, g.Spec.Name)
+	case g.isUnexpectedlyUnserved() && !l.mayStillBeServed(g):
+		return l.expectUnserved(g)
+	}
+	return g.healthyCondition(prefix)
+}
+
+// isDenied reports whether a group has had denials since it last recovered.
+func (l *Ledger) isDenied(g *Group) bool {
+	return g.Spec.Acks != "0" && l.harmOf(g.Spec.Name).current[denials].count > 0
+}
+
+// healthyCondition returns the keys of a step that waits until the group's clients are served.
+func (g *Group) healthyCondition(prefix string) string {
+	keys := "until: {" + prefix + g.healthMetric() + ": 100%}"
+	if g.stalls() { // its clients are never served
+		keys = fmt.Sprintf(`until: {%sconnections: "> 0"}`, prefix)
+	}
+	const usualTime = 15 * time.Second // half of the default timeout
+	if needed := g.startTime() + g.Round; needed > usualTime {
+		keys += fmt.Sprintf(", timeout: %v", 2*needed)
+	}
+	return keys
+}
+
+// startTime returns how long the group's rate takes to start all its clients, in whole seconds.
+func (g *Group) startTime() time.Duration {
+	if g.Spec.Rate == 0 {
+		return 0
+	}
+	return time.Duration(float64(g.Spec.Count)/g.Spec.Rate+1) * time.Second
+}
+
+// quotaCondition returns the condition that says what a quota does to the group.
+func (g *Group) quotaCondition() string {
+	switch {
+	case g.WasThrottled():
+		return `throttled: "> 0"`
+	case g.Spec.App != nil:
+		return "working: 100%"
+	case g.Spec.Acks == "0" || !g.Requests:
+		return "connected: 100%"
+	}
+	return "throttled: 0"
+}
+
+// awaitRecovery returns the steps that wait until a group is served, and then fail on any harm but the throttling that
+// it has.
+func (g *Group) awaitRecovery(prefix string) string {
+	conditions := []string{g.healthMetric() + ": 100%"}
+	if g.Spec.App != nil || g.Requests && g.Spec.Acks != "0" {
+		conditions = append(conditions, "errors: 0")
+	}
+	conditions = append(conditions, g.quotaCondition())
+	if conditions[0] == g.quotaCondition() {
+		conditions = conditions[:len(conditions)-1]
+	}
+	return fmt.Sprintf("add the steps {%s} and {for: %v, assert: {%s%s}}",
+		g.healthyCondition(prefix), max(5*time.Second, 2*g.Round), prefix, strings.Join(conditions, ", "+prefix))
+}
+
+// mayStillBeServed reports whether the unserved clients of a group may only need more time: they are recovering from a
+// fault, or a connection rate holds them back.
+func (l *Ledger) mayStillBeServed(g *Group) bool {
+	isRetrying := g.GaveUp == 0 && g.History.LoginError == "" && !l.isDenied(g)
+	isRecovering := g.History.Served && l.awaitsFaultRecovery(g) && !l.plan.HasOutage(l.step.After, g.Spec)
+	exceedsRate := float64(l.attempts) > l.plan.ConnectionBurst(l.step.After, g.Spec)
+	return isRetrying && (isRecovering || exceedsRate)
+}
+
+// expectUnserved returns the keys of a step that expects the clients that a group lacks. Groups that connect together
+// race for the slots of a limit, and so do the connections of applications, so only the sum of those is known.
+func (l *Ledger) expectUnserved(g *Group) string {
+	served := g.Spec.Count - g.History.service.unserved
+	own := fmt.Sprintf("%s.%s: %d", g.Spec.Name, g.healthMetric(), served)
+	running := l.Groups().Where(func(other *Group) bool { return !other.stopped })
+	isRival := func(other *Group) bool { return other.Spec != g.Spec && other.History.startedIn == g.History.startedIn }
+	hasApps := slices.ContainsFunc(running, func(other *Group) bool { return other.Spec.App != nil })
+	mayHaveRaced := !g.stopped && g.History.LoginError == "" && !l.plan.HasOutage(l.step.After, g.Spec)
+	switch {
+	case g.Spec.App != nil && served > 0:
+		own = g.Spec.Name + `.working: "< 100%"`
+	case mayHaveRaced && !hasApps && slices.ContainsFunc(running, isRival):
+		own = fmt.Sprintf("connected: %d", running.sum(false).Connected)
+	}
+	return "for: 3s, assert: {" + own + "}"
+}
+
+// expectEpisode returns the edit that expects an episode of harm, by a metric with its prefix.
+func (l *Ledger) expectEpisode(s harmEpisode, metric string) string {
+	switch {
+	case !s.outlastsFrom:
+		return fmt.Sprintf(`add {%s: "> 0"} to the assert of step %d`, metric, s.from.Number)
+	case s.from == l.step:
+		return fmt.Sprintf(`add the step {until: {%s: "> 0"}}`, metric)
+	}
+	return fmt.Sprintf(`add the step {until: {%s: "> 0"}} before step %d`, metric, s.from.Number+1)
+}
+
+// expectBacklog returns the edit that expects a group to be throttled and behind.
+func (g *Group) expectBacklog() string {
+	switch {
+	case g.WasThrottled():
+		return fmt.Sprintf(`add the step {until: {%s.throttled: "> 0"}}`, g.Spec.Name)
+	case g.Spec.App != nil:
+		return fmt.Sprintf(`add the step {until: {%s.working: "< 100%%"}, timeout: 2m}`, g.Spec.Name)
+	}
+	return fmt.Sprintf(`add the step {for: 15s, assert: {%s.throttled: "> 0"}}`, g.Spec.Name)
+}
+
+// startRest returns the edit that starts the other clients of a group. Its tally is nil if no step has connected it.
+func (l *Ledger) startRest(g *Group) string {
+	served := g.healthyCondition(g.Spec.Name + ".")
+	switch {
+	case g.Tally == nil:
+		return fmt.Sprintf("remove the group, or add the step {connect: %s, %s}", g.Spec.Name, served)
+	case g.Spec.Rate == 0:
+		return "they were queued behind clients that waited for a connection, so remove parallel"
+	}
+	return l.addWhileRunning(g, "{"+served+"}")
+}
+
+// addWhileRunning returns the edit that adds a step at the end of a group's latest run.
+func (l *Ledger) addWhileRunning(g *Group, step string) string {
+	if !g.stopped {
+		return "add the step " + step
+	}
+	disconnect := l.plan.Latest(l.step, func(s *plan.Step) bool { return s.Does.Disconnects && s.IsAbout(g.Spec.Name) })
+	return fmt.Sprintf("add the step %s before step %d", step, disconnect.Number)
+}
