@@ -35,7 +35,7 @@ func (r gateResult) explanation() string {
 	return r.log
 }
 
-// runGateFile runs a file with --strict. It fails t if no step ran, because such a file tests nothing.
+// runGateFile runs a file. It fails t if no step ran, because such a file tests nothing.
 func runGateFile(t *testing.T, file *gateFile, flags []string) gateResult {
 	t.Helper()
 	return runGateFileWith(t, harness.Brokerlab, file, flags)
@@ -53,7 +53,7 @@ func runGateFileWith(t *testing.T, brokerlab gateCommand, file *gateFile, flags 
 	}
 	dir := t.TempDir()
 	harness.WriteFile(t, dir, "lb.cfg", gateBalancerConfig)
-	args := []string{"run", "--strict", "--wait", "no", "--format", "json", harness.WriteFile(t, dir, "gate.yaml", text)}
+	args := []string{"run", "--wait", "no", "--format", "json", harness.WriteFile(t, dir, "gate.yaml", text)}
 	got := brokerlab(t, append(args, flags...)...)
 
 	var output struct{ Scenarios []gateResult }

@@ -128,14 +128,14 @@ func TestTheStepsThatStrictSuggestsPassAfterAnExpectedOutage(t *testing.T) {
 
 func expectSuggestedStepsPass(t *testing.T, text string, count int) {
 	t.Helper()
-	code, r := harness.RunScenarios(t, "--strict", harness.WriteFile(t, t.TempDir(), "s.yaml", text))
+	code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", text))
 	unchecked := strings.Join(r.Scenarios[0].Unchecked, "\n")
 	steps := regexp.MustCompile(`\{disconnect: .*?\}|\{connect: .*?\}\}`).FindAllString(unchecked, -1)
 	if code != 2 || len(steps) != count {
 		t.Fatalf("run = exit %d with unchecked %q, want exit 2 and %d steps", code, unchecked, count)
 	}
 	text += "  - " + strings.Join(steps, "\n  - ") + "\n"
-	if code, r = harness.RunScenarios(t, "--strict", harness.WriteFile(t, t.TempDir(), "s.yaml", text)); code != 0 {
+	if code, r = harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", text)); code != 0 {
 		t.Errorf("with %q, run = exit %d, want 0: %s", steps, code, r.Scenarios[0].Message)
 	}
 }

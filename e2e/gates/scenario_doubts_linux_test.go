@@ -45,7 +45,7 @@ func TestAStrictPassNeedsServedClientsThatHaveMetEachChange(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			code, r := harness.RunScenarios(t, "--strict", harness.WriteFile(t, t.TempDir(), "s.yaml", c.text))
+			code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", c.text))
 			if s := r.Scenarios[0]; code != c.code || (len(s.Unchecked) == 0) != (c.code == 0) {
 				t.Errorf("run = exit %d with %q and unchecked %q, want exit %d", code, s.Message, s.Unchecked, c.code)
 			}

@@ -80,7 +80,7 @@ steps: [%s]
 			t.Run(name+"/"+rtt, func(t *testing.T) {
 				t.Parallel()
 				text := fmt.Sprintf(head, c.config, rtt, c.acls, c.clients, c.steps)
-				if code, r := harness.RunScenarios(t, "--strict", harness.WriteFile(t, t.TempDir(), "s.yaml", text)); code != c.code {
+				if code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", text)); code != c.code {
 					t.Errorf("run = exit %d with %q, want exit %d", code, r.Scenarios[0].Message, c.code)
 				}
 			})

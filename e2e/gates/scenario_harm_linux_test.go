@@ -24,7 +24,7 @@ func TestDeniedRecordsAreUncheckedUnlessAConditionExpectsThem(t *testing.T) {
 	} {
 		t.Run(keys, func(t *testing.T) {
 			t.Parallel()
-			code, r := harness.RunScenarios(t, "--strict", harness.WriteFile(t, t.TempDir(), "s.yaml", repaired(keys)))
+			code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", repaired(keys)))
 			if s := r.Scenarios[0]; code != 2*unchecked || len(s.Unchecked) != unchecked {
 				t.Errorf("run = exit %d with %q and unchecked %q, want %d entries", code, s.Message, s.Unchecked, unchecked)
 			}
@@ -34,7 +34,7 @@ func TestDeniedRecordsAreUncheckedUnlessAConditionExpectsThem(t *testing.T) {
 
 func TestClientsWhoseFirstRequestIsNotDueInTimeAreUnchecked(t *testing.T) {
 	t.Parallel()
-	code, r := harness.RunScenarios(t, "--strict", harness.WriteFile(t, t.TempDir(), "s.yaml", harness.StandardLab+
+	code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", harness.StandardLab+
 		"clients: {a: {count: 5, behaviour: produce, topic: t, every: 1h}}\nsteps:\n"+
 		"  - {connect: a, until: {records: 1}, timeout: 10s, assert: {errors: 0}}\n"))
 	if s := r.Scenarios[0]; code != 2 || len(s.Unchecked) != 1 || !strings.Contains(s.Unchecked[0], "4 of 5") {
@@ -67,7 +67,7 @@ steps: [{connect: a, %s}]
 	} {
 		t.Run(name, func(t *testing.T) {
 			text := fmt.Sprintf(file, c.second, c.every, c.keys)
-			code, r := harness.RunScenarios(t, "--strict", harness.WriteFile(t, t.TempDir(), "s.yaml", text))
+			code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", text))
 			if s := r.Scenarios[0]; code != c.code || len(s.Unchecked) != c.unchecked {
 				t.Errorf("run = exit %d with %q and unchecked %q, want exit %d and %d entries", code, s.Message, s.Unchecked, c.code, c.unchecked)
 			}
@@ -111,7 +111,7 @@ func TestHarmThatNoResponseReportsIsUnchecked(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			code, r := harness.RunScenarios(t, "--strict", harness.WriteFile(t, t.TempDir(), "s.yaml", text))
+			code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", text))
 			if s := r.Scenarios[0]; code != 2 || len(s.Unchecked) != 1 {
 				t.Errorf("run = exit %d with %q and unchecked %q, want exit 2 and one entry", code, s.Message, s.Unchecked)
 			}
@@ -134,7 +134,7 @@ steps: [{connect: a, %s}, {for: 3s, assert: {dropped: 0}}]
 		{"until: {connected: 2}", 4, 0},
 		{"for: 1500ms, assert: {connected: 2}", 3, 1},
 	} {
-		code, r := harness.RunScenarios(t, "--strict", harness.WriteFile(t, t.TempDir(), "s.yaml", fmt.Sprintf(file, c.limit, c.keys)))
+		code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", fmt.Sprintf(file, c.limit, c.keys)))
 		if s := r.Scenarios[0]; code != 2*c.unchecked || len(s.Unchecked) != c.unchecked {
 			t.Errorf("%+v: run = exit %d with %q and unchecked %q", c, code, s.Message, s.Unchecked)
 		}

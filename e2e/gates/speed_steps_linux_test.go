@@ -100,8 +100,8 @@ func (c *speedCase) drawNodeCheck() speedCheck {
 	}
 }
 
-// drawCheckWithoutBound covers the subject with a condition that neither names the harm nor allows it. Only --strict
-// keeps the harmful file from passing.
+// drawCheckWithoutBound covers the subject with a condition that neither names the harm nor allows it. Only what is
+// unchecked keeps the harmful file from passing.
 func (c *speedCase) drawCheckWithoutBound() speedCheck {
 	subject := c.subject
 	switch {

@@ -33,7 +33,7 @@ func (f speedFile) disagrees() bool {
 
 // describe returns what is needed to repeat the run, and its message.
 func (r *speedRun) describe() string {
-	return fmt.Sprintf("seed %d (%s, %s, %s), run --strict %s = exit %d\n%s%s", r.seed, r.kind, r.variant, r.speed(),
+	return fmt.Sprintf("seed %d (%s, %s, %s), run %s = exit %d\n%s%s", r.seed, r.kind, r.variant, r.speed(),
 		strings.Join(r.flags(), " "), r.result.code, r.file.text(), r.result.explanation())
 }
 

@@ -76,7 +76,7 @@ func (i incident) run(t *testing.T, flags ...string) {
 	harness.NeedEveryFeature(t)
 	i.needDependencies(t)
 	dir := t.TempDir()
-	for _, args := range [][]string{{"lab", "init", "--example", i.name}, append([]string{"run", i.name + ".yaml", "--strict", "--wait", "no"}, flags...)} {
+	for _, args := range [][]string{{"lab", "init", "--example", i.name}, append([]string{"run", i.name + ".yaml", "--wait", "no"}, flags...)} {
 		if code := harness.RunLongIn(t, dir, args...).Cmd.ProcessState.ExitCode(); code != 0 {
 			t.Fatalf("%v = exit %d, want 0", args, code)
 		}

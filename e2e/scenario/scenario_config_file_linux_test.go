@@ -105,7 +105,7 @@ func TestTheGateOfAProductionConfigPassesAndListsKeysWithoutSecrets(t *testing.T
 		t.Helper()
 		gate, text := initGate(t, productionProperties)
 		reports := t.TempDir()
-		code, r := harness.RunScenarios(t, gate, target, "--strict", "--report", reports)
+		code, r := harness.RunScenarios(t, gate, target, "--report", reports)
 		want := harness.ReplacedKey{Key: "ssl.keystore.password", Place: filepath.Dir(gate) + "/server.properties:16", Class: "machine"}
 		if code != 0 || !slices.Contains(r.Scenarios[0].Replaced, want) {
 			t.Fatalf("run = exit %d with %+v, want 0 and %v replaced", code, r, want)
@@ -131,7 +131,7 @@ func TestOneConfigFileServesACluster(t *testing.T) {
 		lab := besideProperties(t, properties, harness.OneTopic+harness.PlainSubnet+"acls: ["+harness.AliceWrites+"]\n"+
 			"brokers: 2\ndefaults: {broker: {config-file: server.properties}}\n"+
 			"clients: {a: {count: 2, app: java-producer, topic: t, user: alice}}\n"+untilWorking)
-		if code, r := harness.RunScenarios(t, lab, target, "--strict"); code != 0 {
+		if code, r := harness.RunScenarios(t, lab, target); code != 0 {
 			t.Errorf("run = exit %d, want 0: %+v", code, r)
 		}
 	})
@@ -247,7 +247,7 @@ func TestAControllerListenerUnderConfigIsNotWaitedFor(t *testing.T) {
 			"nodes: {b: {kind: broker, config: {listeners: 'PLAINTEXT://:9092,CONTROLLER://:9093', controller.listener.names: CONTROLLER,\n"+
 			"  listener.security.protocol.map: 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT'}}}\n"+
 			"clients: {a: {count: 1, app: java-producer, topic: t}}\n"+untilWorking)
-		if code, r := harness.RunScenarios(t, lab, target, "--strict"); code != 0 {
+		if code, r := harness.RunScenarios(t, lab, target); code != 0 {
 			t.Errorf("run = exit %d, want 0: %+v", code, r)
 		}
 	})
@@ -264,7 +264,7 @@ func TestTheLabsDefaultsGiveNoAccessUnderAConfigFile(t *testing.T) {
 	for superUsers, want := range map[string]int{"": 2, "super.users=User:admin": 0} {
 		admin := besideProperties(t, "listeners=SASL_SSL://:9093,PLAINTEXT://:9092\nsasl.enabled.mechanisms=PLAIN\n"+authorizerProperty+superUsers,
 			nodeWithFile+"clients: {a: {count: 1, app: java-producer, topic: t, user: admin}}\n"+untilWorking)
-		if code, r := harness.RunScenarios(t, admin, "--strict"); code != want || len(r.Scenarios[0].Unchecked) != want/2 {
+		if code, r := harness.RunScenarios(t, admin); code != want || len(r.Scenarios[0].Unchecked) != want/2 {
 			t.Errorf("run as admin with %q = exit %d, want %d: %+v", superUsers, code, want, r)
 		}
 	}
@@ -283,7 +283,7 @@ func TestAReadableStoreStaysUntilItsKeyIsEmptied(t *testing.T) {
 			"steps: [{connect: a, until: {failed: '> 0'}, timeout: 2m, assert: {connected: 1}}]\n"))
 		harness.ExpectOnlyCause(t, code, r, harness.Cause{Kind: "certificate", By: "ssl.keystore.location", Step: 0})
 		gate, _ := initGate(t, properties)
-		if code, r = harness.RunScenarios(t, gate, target, "--strict"); code != 0 {
+		if code, r = harness.RunScenarios(t, gate, target); code != 0 {
 			t.Errorf("run of the gate = exit %d, want 0: %+v", code, r)
 		}
 	})

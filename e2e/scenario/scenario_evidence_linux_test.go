@@ -21,8 +21,8 @@ func TestALimitThatNoClientHasMetIsUnchecked(t *testing.T) {
 	}
 	const reconnect = "  - {disconnect: p}\n  - {connect: p, until: {working: 100%}, timeout: "
 	harness.ExpectUnchecked(t, limitTo("1"))
-	expectScenario(t, 1, "", limitTo("1")+reconnect+"4s}\n", "--strict")
-	expectScenario(t, 0, "", limitTo("100")+reconnect+"2m}\n", "--strict")
+	expectScenario(t, 1, "", limitTo("1")+reconnect+"4s}\n")
+	expectScenario(t, 0, "", limitTo("100")+reconnect+"2m}\n")
 }
 
 func TestAQuotaIsJudgedAfterItsWindowAlsoInALaterStep(t *testing.T) {
@@ -160,5 +160,5 @@ func TestTheLossOfTheOnlyBootstrapServerIsUntriedUntilItsRepair(t *testing.T) {
 		"clients: {p: {count: 1, app: java-producer, topic: t, to: broker1, every: 100ms}}\nsteps:\n  - {connect: p, " + harness.StartAll +
 		"  - {pause: broker1, until: {working: 0}}\n"
 	harness.ExpectUnchecked(t, stop)
-	expectScenario(t, 0, "", stop+"  - {resume: broker1, "+harness.StartAll, "--strict")
+	expectScenario(t, 0, "", stop+"  - {resume: broker1, "+harness.StartAll)
 }

@@ -70,15 +70,12 @@ func ExpectOnlyCause(t *testing.T, code int, r ScenarioRun, want Cause) {
 	}
 }
 
-// ExpectUnchecked checks that a scenario passes with one thing unchecked, and so is inconclusive under --strict.
+// ExpectUnchecked checks that the steps of a scenario pass, and that it is inconclusive because one thing is unchecked.
 func ExpectUnchecked(t *testing.T, text string) {
 	t.Helper()
-	file := WriteFile(t, t.TempDir(), "s.yaml", text)
-	for want, flags := range map[int][]string{0: nil, 2: {"--strict"}} {
-		code, r := RunScenarios(t, append(flags, file)...)
-		if s := r.Scenarios[0]; code != want || len(s.Unchecked) != 1 {
-			t.Errorf("run %v = exit %d with %q and unchecked %q, want exit %d and one entry", flags, code, s.Message, s.Unchecked, want)
-		}
+	code, r := RunScenarios(t, WriteFile(t, t.TempDir(), "s.yaml", text))
+	if s := r.Scenarios[0]; code != 2 || len(s.Unchecked) != 1 {
+		t.Errorf("run = exit %d with %q and unchecked %q, want exit 2 and one entry", code, s.Message, s.Unchecked)
 	}
 }
 

@@ -112,7 +112,7 @@ func TestFlagGroupsNameOnlyFlagsThatHelpShows(t *testing.T) {
 
 func TestTheExamplesOfTheRootAndOfRunBeginWithAGate(t *testing.T) {
 	t.Parallel()
-	want := []string{"brokerlab lab init --properties server.properties -o gate.yaml", "brokerlab run gate.yaml --strict"}
+	want := []string{"brokerlab lab init --properties server.properties -o gate.yaml", "brokerlab run gate.yaml"}
 	for _, path := range []string{"", "run"} {
 		c, _, err := newRoot(cli.Env{}, "brokerlab").Find(strings.Fields(path))
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 // rootExample shows each of the three jobs.
 const rootExample = `  # Write a gate, a scenario for your broker's config, and run it after each change
   brokerlab lab init --properties server.properties -o gate.yaml
-  brokerlab run gate.yaml --strict
+  brokerlab run gate.yaml
   # Open connections until a limit stops them
   brokerlab bench connections --target brokerlab --set max.connections=500 --timeout 3s
   # Test a cluster's ACLs, as kafka-acls.sh --list prints them, over real connections
