@@ -44,7 +44,7 @@ type File struct {
 	OmittedACLs []FileACL `json:"omitted-acls,omitempty"`
 	// A file of further omitted ACLs, in any format that "acl-file" accepts.
 	OmittedACLFile string `json:"omitted-acl-file,omitempty"`
-	// The expected authorization decisions, for brokerlab check.
+	// The expected authorization decisions. brokerlab check tests them, and brokerlab run compares them with the ACLs.
 	Expect []FileExpectation `json:"expect,omitempty"`
 	// A file of further expectations, relative to the lab file: one JSON object per line, with the keys of an entry
 	// under "expect".
