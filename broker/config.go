@@ -89,13 +89,15 @@ type Config struct {
 	EmptyFile  bool              // whether a configuration file was read and contained no properties
 
 	jaas *jaas.File // the JAAS file, kept for listeners that are changed or added later; may be nil
+	// ipv4Only is set if a container's configuration gives the JVM java.net.preferIPv4Stack.
+	ipv4Only bool
 }
 
 // ListenerConfig is the configuration of one listener, with its listener.name.<name>.* overrides applied.
 type ListenerConfig struct {
 	Name           string // the listener's name, in upper case
 	Protocol       Protocol
-	Host           string // empty means all addresses; an IPv6 address has no brackets
+	Host           string // empty, 0.0.0.0 and :: mean all addresses; an IPv6 address has no brackets
 	Port           int    // 0 lets the kernel choose the port
 	AdvertisedHost string // empty means Host, or the machine's name if Host is empty or a wildcard
 	AdvertisedPort int    // 0 means the bound port
@@ -190,13 +192,14 @@ type configLoader struct {
 	noEffect map[string]string // maps each key that has no effect to the text of the warning about it
 	offline  bool              // if set, host names are not looked up
 	jaas     *jaas.File        // the JAAS file, or nil
+	ipv4Only bool              // a source gives the JVM java.net.preferIPv4Stack
 	resolved *provider.Result  // the result of resolving config providers, or nil
 }
 
 // load builds a Config from the settings. The Config is valid only if l.problems is empty afterwards. If strict is set,
 // an unknown key is a problem instead of a warning.
 func (l *configLoader) load(strict bool) *Config {
-	c := &Config{Properties: l.values(), jaas: l.jaas}
+	c := &Config{Properties: l.values(), jaas: l.jaas, ipv4Only: l.ipv4Only}
 	var p properties
 	l.decode(&p, scope{})
 	c.loadGeneral(l, p)

@@ -394,7 +394,7 @@ func (b *Broker) bind(l *boundListener) (*network.Bound, error) {
 		return nil, fmt.Errorf("listener %s: %w", l.Name, err)
 	}
 	options := network.Listener{
-		Name: l.Name, Protocol: security, Host: l.Host, Port: l.Port,
+		Name: l.Name, Protocol: security, Host: l.Host, Port: l.Port, IPv4Only: b.cfg.ipv4Only,
 		Backlog: b.cfg.Backlog, Threads: l.Threads, MaxFrame: b.cfg.MaxRequestBytes, MaxAuthFrame: l.MaxAuthFrame,
 		IdleTimeout: b.cfg.IdleTimeout, FailureDelay: b.cfg.FailedAuthDelay,
 	}

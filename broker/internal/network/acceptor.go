@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/base/nonblock"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 const (
@@ -62,14 +63,9 @@ type listener struct {
 // bind creates the socket and binds it, but does not listen yet. A listener for all addresses falls back to IPv4 if the
 // kernel has no IPv6.
 func (l *listener) bind() error {
-	addr, dualStack, err := resolveHost(l.Host)
-	if err != nil {
-		return err
-	}
-	fd, err := newBoundSocket(netip.AddrPortFrom(addr, uint16(l.Port)), dualStack)
-	if errors.Is(err, unix.EAFNOSUPPORT) && l.Host == "" {
-		dualStack = false
-		fd, err = newBoundSocket(netip.AddrPortFrom(netip.IPv4Unspecified(), uint16(l.Port)), dualStack)
+	fd, err := l.newSocket(l.IPv4Only)
+	if errors.Is(err, unix.EAFNOSUPPORT) {
+		fd, err = l.newSocket(true)
 	}
 	if err != nil {
 		return err
@@ -83,6 +79,23 @@ func (l *listener) bind() error {
 		return fmt.Errorf("read bound address: %w", err)
 	}
 	return nil
+}
+
+// newSocket returns a socket that is bound to the listener's host, for the families that the host serves.
+func (l *listener) newSocket(ipv4Only bool) (fd int, err error) {
+	addr, err := resolveHost(l.Host)
+	if err != nil {
+		return -1, err
+	}
+	ipv4, ipv6 := serverconfig.Families(addr.String(), ipv4Only)
+	if !ipv4 && !ipv6 {
+		return -1, fmt.Errorf("bind %v: IPv6 is off, in the kernel or by %s", addr, serverconfig.IPv4OnlyOption)
+	}
+	dualStack := ipv4 && ipv6
+	if dualStack {
+		addr = netip.IPv6Unspecified()
+	}
+	return newBoundSocket(netip.AddrPortFrom(addr, uint16(l.Port)), dualStack)
 }
 
 // listen calls listen(2). From then on, the kernel completes TCP handshakes and queues the connections.
@@ -210,27 +223,26 @@ func (l *listener) localAddr(fd int) netip.AddrPort {
 	return unmapped(local)
 }
 
-// resolveHost returns the address to bind for a listener's host, preferring IPv4 for a host name. dualStack is true if
-// one socket must serve both IPv4 and IPv6.
-func resolveHost(host string) (addr netip.Addr, dualStack bool, err error) {
+// resolveHost returns the address of a listener's host, preferring IPv4 for a host name.
+func resolveHost(host string) (netip.Addr, error) {
 	if host == "" {
-		return netip.IPv6Unspecified(), true, nil
+		return netip.IPv4Unspecified(), nil
 	}
-	if addr, err = netip.ParseAddr(host); err == nil {
-		return addr, addr == netip.IPv6Unspecified(), nil
+	if addr, err := netip.ParseAddr(host); err == nil {
+		return addr.Unmap(), nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	addrs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
-		return netip.Addr{}, false, fmt.Errorf("resolve listener host: %w", err)
+		return netip.Addr{}, fmt.Errorf("resolve listener host: %w", err)
 	}
 	for _, a := range addrs {
 		if a.Unmap().Is4() {
-			return a.Unmap(), false, nil
+			return a.Unmap(), nil
 		}
 	}
-	return addrs[0], false, nil
+	return addrs[0], nil
 }
 
 // newBoundSocket creates a non-blocking TCP socket and binds it. If dualStack is true, an IPv6 socket also serves IPv4.

@@ -40,9 +40,11 @@ type Listener struct {
 	// Name is the listener's name in upper case, as Kafka normalises it.
 	Name     string
 	Protocol Protocol
-	// Host is an IP address or a host name. "" means all IPv4 and IPv6 addresses, on one dual-stack socket. 0.0.0.0 is
-	// IPv4 only.
+	// Host is an IP address or a host name. "", 0.0.0.0 and :: mean all IPv4 and IPv6 addresses, on one dual-stack
+	// socket.
 	Host string
+	// IPv4Only forbids an IPv6 socket, as java.net.preferIPv4Stack does in a JVM.
+	IPv4Only bool
 	// Port is the TCP port; 0 lets the kernel choose.
 	Port int
 	// Backlog is socket.listen.backlog.size; 0 means 50.

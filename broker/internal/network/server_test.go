@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -53,12 +54,17 @@ func TestConnReportsItsAddressesAndCounters(t *testing.T) {
 	}
 }
 
-func TestDualStackTakesBothFamiliesAndShowsIPv4AsIPv4(t *testing.T) {
+func skipWithoutIPv6(t *testing.T) {
+	t.Helper()
 	probe, noIPv6 := net.Listen("tcp6", "[::1]:0")
 	if noIPv6 != nil {
 		t.Skipf("this machine has no IPv6 loopback: %v", noIPv6)
 	}
 	_ = probe.Close()
+}
+
+func TestDualStackTakesBothFamiliesAndShowsIPv4AsIPv4(t *testing.T) {
+	skipWithoutIPv6(t)
 	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext, Host: "*"})
 	for network, host := range map[string]string{"tcp4": "127.0.0.1", "tcp6": "::1"} {
 		conn, err := net.Dial(network, net.JoinHostPort(host, strconv.Itoa(int(s.addr.Port()))))
@@ -80,12 +86,39 @@ func TestDualStackTakesBothFamiliesAndShowsIPv4AsIPv4(t *testing.T) {
 	}
 }
 
-func TestIPv4WildcardAndIPv6AddressKeepToTheirFamily(t *testing.T) {
-	for host, other := range map[string]string{"0.0.0.0": "::1", "::1": "127.0.0.1"} {
-		s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext, Host: host})
-		if conn, err := net.Dial("tcp", net.JoinHostPort(other, strconv.Itoa(int(s.addr.Port())))); err == nil {
-			_ = conn.Close()
-			t.Errorf("a listener on %s is reached at %s", host, other)
+func TestAListenerServesTheFamiliesThatAJVMWould(t *testing.T) {
+	skipWithoutIPv6(t)
+	for _, c := range []struct {
+		host     string
+		ipv4Only bool
+		want     []string
+	}{
+		{"0.0.0.0", false, []string{"127.0.0.1", "::1"}},
+		{"::", false, []string{"127.0.0.1", "::1"}},
+		{"0.0.0.0", true, []string{"127.0.0.1"}},
+		{"*", true, []string{"127.0.0.1"}},
+		{"127.0.0.1", false, []string{"127.0.0.1"}},
+		{"::1", false, []string{"::1"}},
+	} {
+		s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext, Host: c.host, IPv4Only: c.ipv4Only})
+		var reached []string
+		for _, address := range []string{"127.0.0.1", "::1"} {
+			if conn, err := net.Dial("tcp", net.JoinHostPort(address, strconv.Itoa(int(s.addr.Port())))); err == nil {
+				roundTrip(t, conn, []byte("x"))
+				_ = conn.Close()
+				reached = append(reached, address)
+			}
+		}
+		if !slices.Equal(reached, c.want) {
+			t.Errorf("a listener on %s (IPv4 only: %t) is reached at %v, want %v", c.host, c.ipv4Only, reached, c.want)
+		}
+	}
+}
+
+func TestAnIPv6HostIsRefusedWithoutIPv6(t *testing.T) {
+	for _, host := range []string{"::", "::1"} {
+		if addr, err := New(Options{Handler: &echoHandler{}}).Listen(Listener{Name: "A", Host: host, IPv4Only: true}); err == nil {
+			t.Errorf("Listen(%s) = %v, want an error", host, addr)
 		}
 	}
 }

@@ -24,6 +24,7 @@ type Resources struct {
 	heapPercent float64 // of Memory; 0 unless Heap follows from that
 	largestHeap int64   // that heapPercent gives; 0 for any
 	poolHeaps   []Limit // of each of Strimzi's node pools, even if they differ
+	ipv4Only    bool    // every broker's JVM has [IPv4OnlyOption]
 }
 
 // Limit is one of [Resources]. The zero value means that the file does not state it.
@@ -114,8 +115,10 @@ func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
 	heapOptions := variables["KAFKA_HEAP_OPTS"]
 	percentage := "25" // the JVM's default
 	var unread []container.Variable
+	var all []string
 	for _, name := range jvmVariables() {
 		v := variables[name]
+		all = append(all, v.Value)
 		if name == "KAFKA_HEAP_OPTS" && v.Value == "" { // Kafka's script puts its own -Xmx here
 			r.Heap = Limit{}
 		}
@@ -131,6 +134,7 @@ func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
 			r.noteOption(option)
 		}
 	}
+	r.ipv4Only = HasIPv4OnlyOption(strings.Join(all, " "))
 	if r.Heap == (Limit{}) && heapOptions.Value != "" {
 		r.setHeapPercent(heapOptions, percentage)
 	}

@@ -43,6 +43,7 @@ func strimziResources(name, text string, resource yaml.Node) Resources {
 		r.Heap = sameLimit(r.Heap, other.Heap, differ)
 		r.Memory = sameLimit(r.Memory, other.Memory, differ)
 		r.heapPercent = min(r.heapPercent, other.heapPercent) // 0 unless all heaps follow the memory
+		r.ipv4Only = r.ipv4Only && other.ipv4Only
 	}
 	if s.err != nil {
 		return Resources{Heap: Limit{Err: s.err}, Memory: Limit{Err: s.err}}
@@ -111,6 +112,11 @@ func (s *strimzi) readOtherOptions(r *Resources, jvm yaml.Node) {
 	for _, key := range slices.Sorted(maps.Keys(options)) {
 		if key != "-Xmx" {
 			r.checkUnread(s.where(options[key]), key)
+		}
+	}
+	for _, property := range s.get(jvm, "javaSystemProperties").Content {
+		if s.get(*property, "name").Value == ipv4StackProperty {
+			r.ipv4Only = strings.EqualFold(s.get(*property, "value").Value, "true")
 		}
 	}
 	flags := s.mapping(s.get(jvm, "-XX"))

@@ -48,7 +48,7 @@ cluster or from files (- is standard input). It reports:
 Kafka before 4.4; ranges that are not what they look like
 - stray quotes, unexpanded variables, lists, globs, names that no topic can have, and operations that a resource does not have
 - duplicates, ACLs without effect, and an ALLOW that a DENY cancels
-- a DENY for IPv4 only, if a listener is on every address; with --dual-stack, any ACL for IPv4 only
+- a DENY for IPv4 only, if a listener serves IPv6, as 0.0.0.0 does; with --dual-stack, any ACL for IPv4 only
 - with --log, each ALLOW that no logged request needs; the log must be at DEBUG
 
 The text output shows 10 findings of each kind; --all and --format json show all. Remarks, such as READ on a topic without any

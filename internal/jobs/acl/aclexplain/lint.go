@@ -96,7 +96,7 @@ func (l *linter) ofSetting(code audit.Code, key, text, instead string) {
 // Lint checks the settings and then the ACLs of a setup. dualStack says that clients may use IPv6 whatever the listeners are. progress may be nil.
 func Lint(s *aclsource.Setup, dualStack bool, progress func(done, of int)) LintResult {
 	findings := audit.LintWith(s.ACLs, audit.LintOptions{
-		DualStack:      dualStack || listensOnBothFamilies(s.Config),
+		DualStack:      dualStack || serverconfig.ServesIPv6(s.Config),
 		NoCIDRMatching: !s.Version.CIDR,
 		NoCIDRAdvice:   s.Version.Mixed || s.Version.RefusesCIDR(),
 		Principal:      principalCheck(s.Config),
@@ -141,14 +141,6 @@ func (r LintResult) WithUnused(s *aclsource.Setup, t *acltraffic.Traffic) LintRe
 	l.note("Log: " + t.Account() + ". Unused holds for these logs only: rare jobs and other brokers may need such an ACL. " +
 		"A DENY is never called unused. If " + aclsource.AllowEveryoneKey + " is true, removing the last ACL of a resource opens it.")
 	return l.LintResult
-}
-
-// listensOnBothFamilies reports whether a listener is bound to every address, which includes IPv6.
-func listensOnBothFamilies(c *serverconfig.Config) bool {
-	listeners := strings.ToUpper(c.Properties["listeners"]) // Host is also "" for a placeholder
-	return slices.ContainsFunc(c.Listeners, func(l serverconfig.Listener) bool {
-		return l.Host == "::" || l.Host == "" && strings.Contains(listeners, l.Name+"://:")
-	})
 }
 
 // principalCheck returns a cached check for principals that no client can have.

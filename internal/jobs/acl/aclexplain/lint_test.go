@@ -145,9 +145,10 @@ func TestDescribeOfProducersAndConsumersIsOneRemark(t *testing.T) {
 	}
 }
 
-func TestOnlyAClientListenerOnEveryAddressMeansDualStack(t *testing.T) {
+func TestOnlyAClientListenerThatServesIPv6MeansDualStack(t *testing.T) {
 	for listeners, want := range map[string]bool{
 		"SASL_SSL://:9093": true, "SASL_SSL://[::]:9093": true, "SASL_SSL://${POD_IP}:9093": false, "SASL_SSL://10.0.0.1:9093,C://:9094": false,
+		"SASL_SSL://0.0.0.0:9093": true, "SASL_SSL://[fd00::1]:9093": true, "SASL_SSL://kafka:9093": false,
 	} {
 		_, got := lint(t, kafka44, []string{"listeners=" + listeners, "controller.listener.names=C"}, read("10.0.0.1"))
 		if strings.HasPrefix(got, "one-family") != want {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
-	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // unboundAddresses names the addresses that clients dial, and at which their broker does not listen.
@@ -56,35 +56,30 @@ func mayMissBroker(g *verdict.Group) bool { return g.Lacking() > 0 || g.Refused(
 
 // unbound is a target that a listener does not bind.
 type unbound struct {
-	to             topology.Endpoint
-	listener, host string
-	variable       string // of the node's environment, if that limits it to IPv4
+	plan.Unbound
+	listener string
 }
 
 func (e *Evidence) unboundOf(g *verdict.Group) (unbound, bool) {
-	to, host := e.State.Unbound(g.Spec)
-	u := unbound{to: to, listener: g.Spec.Listener.Name, host: host}
-	if host == "" {
-		u.to, u.variable = e.State.LacksIPv6(g.Spec)
-		u.host = "IPv4 addresses"
-	}
-	isUnbound := host != "" || u.variable != ""
-	return u, isUnbound && g.Refused() && !g.History.Served
+	u, isUnbound := e.State.Unbound(g.Spec)
+	return unbound{u, g.Spec.Listener.Name}, isUnbound && g.Refused() && !g.History.Served
 }
 
 func (e *Evidence) unboundFinding(u unbound, harmed verdict.Groups) verdict.Finding {
 	const key = "listeners"
-	what := fmt.Sprintf("%s could not connect: the clients dial %s, and listener %s of %s binds only %s",
-		harmed.Who(), u.to.Address, u.listener, u.to.Node, u.host)
 	scenario := e.Plan.File.Scenario
-	place := cmp.Or(keySentence(scenario.NodeKey(u.to.Node, key)),
-		keySentence(scenario.NodeKey(u.to.Node, "config."+key)),
-		placeSentence(e.State.Node(u.to.Node).Place(key)))
+	place := cmp.Or(keySentence(scenario.NodeKey(u.To.Node, key)),
+		keySentence(scenario.NodeKey(u.To.Node, "config."+key)),
+		placeSentence(e.State.Node(u.To.Node).Place(key)))
 	by := key
-	if u.variable != "" {
-		by = u.variable
-		place = fmt.Sprintf("Its %s has %s", u.variable, plan.IPv4Only)
+	bound := u.Host
+	if u.Variable != "" {
+		by = u.Variable
+		bound = "IPv4 addresses"
+		place = fmt.Sprintf("Its %s has %s", u.Variable, serverconfig.IPv4OnlyOption)
 	}
+	what := fmt.Sprintf("%s could not connect: the clients dial %s, and listener %s of %s binds only %s",
+		harmed.Who(), u.To.Address, u.listener, u.To.Node, bound)
 	f := newFinding(verdict.CauseAddress, by, harmed, nil, what, place)
 	f.IsCertain = slices.ContainsFunc(harmed, foundNoListener) // a library may only be slow to use another target
 	return f

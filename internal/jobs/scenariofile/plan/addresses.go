@@ -6,60 +6,66 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Unbound returns the first of a group's targets at which its broker does not listen, and the host that the listener
-// binds instead. The host is "" if there is no such target.
-func (s *State) Unbound(c *topology.Clients) (_ topology.Endpoint, host string) {
-	for _, origin := range c.Origins() {
-		for _, to := range origin.To {
-			n := s.Node(to.Node).Static
-			dialled := n.Addr(to.Address.Addr().Is6())
-			for _, l := range n.Listeners {
-				accepts := func(other topology.Listener) bool { return other.Port == l.Port && binds(n, other.Host, dialled) }
-				if l.Name == c.Listener.Name && !slices.ContainsFunc(n.Listeners, accepts) {
-					to.Address = netip.AddrPortFrom(dialled, l.Port)
-					return to, l.Host
-				}
-			}
-		}
-	}
-	return topology.Endpoint{}, ""
+// Unbound is a target of a group at which its broker does not listen.
+type Unbound struct {
+	To   topology.Endpoint
+	Host string // that the listener binds
+	// Variable is set if the listener misses the target only because that variable limits its JVM to IPv4.
+	Variable string
 }
 
-// IPv4Only is the option with which a JVM opens no IPv6 socket.
-const IPv4Only = "-Djava.net.preferIPv4Stack=true"
-
-// LacksIPv6 returns a target that a group dials over IPv6, and the variable by which its JVM has [IPv4Only]. Without
-// such a target, the variable is "".
-func (s *State) LacksIPv6(c *topology.Clients) (_ topology.Endpoint, variable string) {
+// Unbound returns the first of a group's targets at which its broker does not listen.
+func (s *State) Unbound(c *topology.Clients) (_ Unbound, found bool) {
 	for _, origin := range c.Origins() {
 		for _, to := range origin.To {
 			n := s.Node(to.Node).Static
-			if n.Kind != topology.Kafka || !to.Address.Addr().Is6() {
+			i := slices.IndexFunc(n.Listeners, func(l topology.Listener) bool { return l.Name == c.Listener.Name })
+			if i < 0 {
 				continue
 			}
-			for _, name := range slices.Sorted(maps.Keys(n.Env)) {
-				if slices.Contains(strings.Fields(n.Env[name]), IPv4Only) {
-					return to, name
-				}
+			to.Address = netip.AddrPortFrom(n.Addr(to.Address.Addr().Is6()), n.Listeners[i].Port)
+			u := Unbound{To: to, Host: n.Listeners[i].Host}
+			if !listensAt(n, to.Address, false) {
+				return u, true
+			}
+			if u.Variable = ipv4OnlyVariable(n); !listensAt(n, to.Address, u.Variable != "") {
+				return u, true
 			}
 		}
 	}
-	return topology.Endpoint{}, ""
+	return Unbound{}, false
 }
 
-// binds reports whether a node's listener on a host may accept connections to an address.
-func binds(n *topology.Node, host string, address netip.Addr) bool {
-	bound, err := netip.ParseAddr(host)
-	switch {
-	case err != nil:
-		return !strings.EqualFold(host, "localhost")
-	case bound.IsUnspecified(): // in a JVM, 0.0.0.0 has both families
-		return bound.Is6() || address.Is4() || n.Kind == topology.Kafka
+// ipv4OnlyVariable returns the variable by which a Kafka node's JVM opens no IPv6 socket, or "".
+func ipv4OnlyVariable(n *topology.Node) string {
+	for _, name := range slices.Sorted(maps.Keys(n.Env)) {
+		if n.Kind == topology.Kafka && serverconfig.HasIPv4OnlyOption(n.Env[name]) {
+			return name
+		}
 	}
-	return bound == address
+	return ""
+}
+
+// listensAt reports whether one of a node's listeners may accept connections to an address.
+func listensAt(n *topology.Node, to netip.AddrPort, ipv4Only bool) bool {
+	return slices.ContainsFunc(n.Listeners, func(l topology.Listener) bool {
+		ipv4, ipv6 := serverconfig.Families(l.Host, ipv4Only)
+		servesFamily := ipv4 && to.Addr().Is4() || ipv6 && to.Addr().Is6()
+		return l.Port == to.Port() && servesFamily && mayInclude(l.Host, to.Addr())
+	})
+}
+
+// mayInclude reports whether a listener's host may stand for one of its node's addresses.
+func mayInclude(host string, address netip.Addr) bool {
+	bound, err := netip.ParseAddr(host)
+	if err != nil {
+		return !strings.EqualFold(host, "localhost")
+	}
+	return bound.IsUnspecified() || bound == address
 }
 
 // Detour is an address that a broker advertises to a group, and at which it does not listen for that group.
