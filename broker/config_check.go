@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 	"github.com/brokerlab/brokerlab/broker/internal/provider"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
@@ -32,6 +33,12 @@ func IneffectiveProperties(
 		return checkForKafka(properties, kafkaListeners, where).noEffect
 	}
 	return checkForBrokerlab(properties, where).noEffect
+}
+
+// CheckAlteration returns why a running broker, brokerlab's or Apache Kafka, would refuse to go from one set of valid
+// properties to the next. For example, a thread count can at most double, and a connection limit cannot become 0.
+func CheckAlteration(now, next map[string]string) error {
+	return dynamicconfig.Change{Now: now, Next: next}.CheckNumbers()
 }
 
 // checkForBrokerlab runs the checks of [CheckProperties] and returns the loader that holds their results.

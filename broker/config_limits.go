@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -31,6 +32,10 @@ func (c *Config) loadLimits(l *configLoader, p properties) {
 		c.PerIPOverrides, err = resolvePerIPOverrides(context.Background(), values, func(text string) {
 			l.warn(dynamicconfig.PerIPOverrides, "%s", text)
 		})
+	}
+	if _, isInvalid := errors.AsType[*dynamicconfig.RefusedError](err); isInvalid {
+		err = fmt.Errorf("%w (each entry is one address, a colon and a count, with IPv6 not in brackets: "+
+			"10.1.0.7:20,fd00::7:20)", err)
 	}
 	if err != nil {
 		l.addProblem(dynamicconfig.PerIPOverrides, "%w", err)

@@ -18,14 +18,26 @@ type Change struct {
 
 // Check validates the change as Kafka's broker does. Any error is a [*RefusedError].
 func (c Change) Check() error {
-	if maps.Equal(c.Now, c.Next) {
-		return nil
-	}
-	for _, check := range []func() error{
+	return c.firstError(
 		c.checkLogRequirements, c.checkAssignmentIntervals, c.checkListeners, c.checkPerIPLimits, c.checkCordonedDirs,
 		c.checkPrefixedValues, c.checkMetricReporters, c.checkCleanerThreads, c.checkThreadCounts,
 		c.checkLocalRetention, c.checkCopyLag, c.checkRunningListeners, c.checkConnectionLimits, c.checkRemoteLogPools,
-	} {
+	)
+}
+
+// CheckNumbers is the part of [Change.Check] that needs no knowledge of the broker's addresses, directories or classes.
+func (c Change) CheckNumbers() error {
+	return c.firstError(
+		c.checkLogRequirements, c.checkAssignmentIntervals, c.checkCleanerThreads, c.checkThreadCounts,
+		c.checkLocalRetention, c.checkCopyLag, c.checkConnectionLimits, c.checkRemoteLogPools,
+	)
+}
+
+func (c Change) firstError(checks ...func() error) error {
+	if maps.Equal(c.Now, c.Next) {
+		return nil
+	}
+	for _, check := range checks {
 		if err := check(); err != nil {
 			return err
 		}

@@ -53,12 +53,9 @@ func joinedLines(n *topology.Node) []string {
 // CheckNode is [Check] for one node, which may differ from the lab's node of that name.
 func CheckNode(lab *topology.Lab, n *topology.Node) (warnings []string, err error) {
 	if n.Kind == topology.Kafka {
-		config, ignored := asInKafka44(n, placeIn(n))
-		warnings, err = broker.CheckKafkaProperties(config, netlab.KafkaListenerNames(n), placeIn(n))
-		for _, key := range slices.Sorted(maps.Keys(ignored)) {
-			warnings = append(warnings, ignored[key])
+		if warnings, err = CheckKafkaValues(n); err == nil {
+			err = checkSharedRules(lab, n)
 		}
-		err = errors.Join(err, checkRelease(n))
 	} else {
 		warnings, err = broker.CheckProperties(netlab.BrokerProperties(lab, n), placeIn(n))
 	}
@@ -67,6 +64,16 @@ func CheckNode(lab *topology.Lab, n *topology.Node) (warnings []string, err erro
 		_, err = broker.CheckProperties(engineconfig.Shared(n.Config), placeIn(n))
 	}
 	return slices.Concat(sourceOf(n).Warnings, warnings), err
+}
+
+// CheckKafkaValues checks each config of a Kafka node by itself, against the table of the node's release.
+func CheckKafkaValues(n *topology.Node) (warnings []string, err error) {
+	config, ignored := asInKafka44(n, placeIn(n))
+	warnings, err = broker.CheckKafkaProperties(config, netlab.KafkaListenerNames(n), placeIn(n))
+	for _, key := range slices.Sorted(maps.Keys(ignored)) {
+		warnings = append(warnings, ignored[key])
+	}
+	return warnings, errors.Join(err, checkRelease(n))
 }
 
 // Ineffective returns, by key, the warnings of [CheckNode] that say that the key is unknown or has no effect at all.

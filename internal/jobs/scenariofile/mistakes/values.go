@@ -23,10 +23,10 @@ func (c *checker) checkValues() {
 		values[listenersKey] = strings.ReplaceAll(values[listenersKey], "://0.0.0.0:", "://127.0.0.1:")
 	}
 	kafka := &topology.Node{Kind: topology.Kafka, Version: c.version(), Listeners: c.node.Listeners, Config: values}
-	_, errKafka := labconfig.CheckNode(c.lab, kafka)
+	_, errKafka := labconfig.CheckKafkaValues(kafka)
 	_, errBrokerlab := broker.CheckProperties(values, c.place)
-	shared := slices.DeleteFunc(propertyErrors(errBrokerlab), func(e *broker.PropertyError) bool { return !c.isKafkasRule(e.Key) })
-	for _, e := range slices.Concat(emptyValues(values), propertyErrors(errKafka), shared) {
+	shared := slices.DeleteFunc(labconfig.PropertyErrors(errBrokerlab), func(e *broker.PropertyError) bool { return !c.isKafkasRule(e.Key) })
+	for _, e := range slices.Concat(emptyValues(values), labconfig.PropertyErrors(errKafka), shared) {
 		if !c.isUnknown[e.Key] {
 			c.refuse(e.Key, e.Err.Error(), c.overrideFor(e.Key))
 		}
@@ -77,19 +77,6 @@ func emptyValues(values map[string]string) []*broker.PropertyError {
 		if needsValue && values[key] == "" {
 			all = append(all, &broker.PropertyError{Key: key, Err: errors.New("the value is empty")})
 		}
-	}
-	return all
-}
-
-// propertyErrors returns the errors about keys that err joins, at any depth.
-func propertyErrors(err error) []*broker.PropertyError {
-	var all []*broker.PropertyError
-	if joined, isJoined := err.(interface{ Unwrap() []error }); isJoined {
-		for _, inner := range joined.Unwrap() {
-			all = append(all, propertyErrors(inner)...)
-		}
-	} else if e, isAboutKey := errors.AsType[*broker.PropertyError](err); isAboutKey {
-		all = append(all, e)
 	}
 	return all
 }

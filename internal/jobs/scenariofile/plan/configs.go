@@ -149,7 +149,16 @@ func (p *checker) checkAlter(s *Step, node string) error {
 			checkable = append(checkable, c)
 		}
 	}
-	return errors.Join(append(problems, checkSettings(p.File, s.Before.Node(node).inEffect(), s.At.String(), checkable))...)
+	before := s.Before.Node(node).inEffect()
+	if err := errors.Join(append(problems, checkSettings(p.File, before, s.At.String(), checkable))...); err != nil {
+		return err
+	}
+	now := netlab.BrokerProperties(p.File, before)
+	next := netlab.BrokerProperties(p.File, s.After.Node(node).inEffect())
+	if err := broker.CheckAlteration(now, next); err != nil {
+		return fmt.Errorf("%s: a running broker refuses this change (a restart can set other values): %w", s.At, err)
+	}
+	return nil
 }
 
 // Set gives all brokers of a lab the configs of --set, and then localizes the lab. Only their combined result must be valid.
