@@ -37,12 +37,10 @@ func (cg *clientGroups) origins(c *topology.Clients) ([]fleet.Origin, error) {
 		if err != nil {
 			return nil, err
 		}
+		own := cg.plan.Source(c, o.From)
 		origin := fleet.Origin{
 			Source: source{subnet, o.From}, From: &fleet.SourceSpec{Namespace: ns.Path(), Prefix: o.From},
-			Addresses: c.Addresses,
-		}
-		if len(c.Addresses) == 0 {
-			origin.FirstAddress = cg.plan.FirstAddress(c, o.From)
+			Addresses: own.Listed, FirstAddress: own.First,
 		}
 		for _, to := range o.To {
 			now := cg.nodes.located(to.Node).Addr(to.Address.Addr().Is6())

@@ -13,7 +13,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // identity holds a client group's principals, as the brokers see them.
@@ -161,26 +160,14 @@ func (p *Plan) addresses(c *topology.Clients, matters func(netip.Prefix) bool) i
 			if !matters(o.From) {
 				continue
 			}
-			first := p.FirstAddress(c, o.From)
+			source := p.Source(c, o.From)
 			for i := range DivideUp(c.Count, len(origins)) {
-				if stops(fleet.Nth(o.From, first+i)) {
+				if stops(source.Addr(i)) {
 					return
 				}
 			}
 		}
 	}
-}
-
-// FirstAddress returns the index of a group's first address in a prefix: groups share one in the order of their names.
-func (p *Plan) FirstAddress(c *topology.Clients, from netip.Prefix) (first int) {
-	for i := range p.File.Scenario.Clients {
-		other := &p.File.Scenario.Clients[i]
-		origins := other.Origins()
-		if other.Name < c.Name && slices.ContainsFunc(origins, func(o topology.Origin) bool { return o.From == from }) {
-			first += DivideUp(other.Count, len(origins))
-		}
-	}
-	return first
 }
 
 // DivideUp divides and rounds up.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
@@ -41,6 +42,8 @@ type Plan struct {
 	set  map[string]string
 	// changes are the steps that do more than connect, disconnect or wait. A file can have thousands of the others.
 	changes []*Step
+	// sources is computed at its first use, because that takes time for each client.
+	sources func() map[groupRange]Source
 }
 
 // Step is a step of the file, with what follows from the other steps.
@@ -78,6 +81,7 @@ func New(path string, lab *topology.Lab, o Flags) (*Plan, error) {
 		return nil, untested.Differences.Explain(err)
 	}
 	p := &Plan{File: lab, Untested: untested, Implemented: o.Implemented, path: path, set: o.Set}
+	p.sources = sync.OnceValue(p.assignSources)
 	p.planSteps()
 	c := &checker{Plan: p, warnings: warnings, idleTimeouts: map[string][]time.Duration{}}
 	err = errors.Join(c.checkImplemented(), c.checkConfigs(), c.checkSteps(), c.checkEntities(), c.checkPush(), c.checkApps(), c.checkReal(),

@@ -103,9 +103,10 @@ func Launch(ctx context.Context, lab *netlab.Lab, s *Spec, model *fleet.Cohort) 
 	for i, o := range s.Origins() {
 		first := firstOf(i, s.Count, len(origins))
 		addresses := make([]netip.Addr, firstOf(i+1, s.Count, len(origins))-first)
+		listed := origins[i].Addresses
 		for k := range addresses {
-			if addresses[k] = fleet.Nth(o.From, origins[i].FirstAddress+k); len(s.Addresses) > 0 {
-				addresses[k] = s.Addresses[k%len(s.Addresses)]
+			if addresses[k] = fleet.Nth(o.From, origins[i].FirstAddress+k); len(listed) > 0 {
+				addresses[k] = listed[k%len(listed)]
 			}
 		}
 		if len(addresses) == 0 {
