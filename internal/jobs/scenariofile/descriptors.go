@@ -1,16 +1,17 @@
 package scenariofile
 
 import (
-	"bytes"
 	"context"
 	"maps"
-	"os"
 	"slices"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/base/proc"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/cause"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/lab/templab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -34,11 +35,8 @@ func (bc *brokerCounters) countDescriptors(name string, pid int, paused bool) {
 
 // noteEnd notes a broker that has ended for lack of descriptors. Apache Kafka can do so before it is seen at its limit.
 func (bc *brokerCounters) noteEnd(name, logFile string) {
-	const last = 64 << 10 // of the log
-	log, err := os.ReadFile(logFile)
-	tail := log[max(len(log)-last, 0):]
 	isBroker := slices.Contains(bc.lab.ClientBrokers(), name)
-	if err != nil || !isBroker || !bytes.Contains(tail, []byte("Too many open files")) {
+	if !isBroker || !templab.LogMentions(logFile, unix.EMFILE) {
 		return
 	}
 	if inherited, err := machine.ReadLimits(); err == nil {

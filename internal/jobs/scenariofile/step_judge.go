@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/cause"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/lab/templab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -53,7 +54,7 @@ func (r *run) judge(ctx context.Context, s *plan.Step, err error) *judgement {
 	return j
 }
 
-// judgeResources overrides the step's outcome if a broker has lacked file descriptors, CPU time or memory.
+// judgeResources overrides the step's outcome if a broker has lacked file descriptors, space, CPU time or memory.
 func (r *run) judgeResources(ctx context.Context, s *plan.Step, j *judgement) {
 	for name, pid := range r.nodes.brokerPIDs(ctx) {
 		r.counters.take(ctx, name, pid)
@@ -61,6 +62,12 @@ func (r *run) judgeResources(ctx context.Context, s *plan.Step, j *judgement) {
 	if short := r.outOfDescriptors(ctx, s); len(short) > 0 {
 		r.step.Outcome = verdict.Inconclusive
 		j.problems = append(short, j.problems...)
+	}
+	if r.step.Outcome != verdict.Passed {
+		if shortage := templab.SpaceShortage(r.live); shortage != nil {
+			r.step.Outcome = verdict.Inconclusive
+			j.problems = slices.Insert(j.problems, 0, fmt.Sprintf("%s: not measured: %v", s.At, shortage))
+		}
 	}
 	j.isFencedByLoad = j.err == nil && j.cpuShortage != nil && r.hasUnplannedFencing(s)
 	if j.isFencedByLoad {
