@@ -218,7 +218,7 @@ func TestAWideListLinksConnectionsToConfigurations(t *testing.T) {
 	}
 }
 
-func TestClientsDiffSeparatesJavaClientKindsAndNotesAnEmptyResult(t *testing.T) {
+func TestClientsDiffSeparatesJavaClientKindsAndNoClientIsNoAnswer(t *testing.T) {
 	var clients []protocol.DescribeClientConfigsResponseClient
 	for i, pushed := range []string{"buffer.memory=1 acks=all", "buffer.memory=1 acks=1", "fetch.min.bytes=1", "application.id=a", "retries=1"} {
 		c := pushingClient(int64(i+1), "orders", pushedConfiguration(pushed))
@@ -236,9 +236,15 @@ func TestClientsDiffSeparatesJavaClientKindsAndNotesAnEmptyResult(t *testing.T) 
 	if !strings.HasPrefix(got.out, "User:orders  apache-kafka-java producer: 2 instances, 1 key differs\n") || strings.Contains(got.out, "not pushed") {
 		t.Errorf("clients diff =\n%s%s, want only the producers' acks", got.out, got.errout)
 	}
-	for _, command := range []string{"diff", "lint"} {
-		if got = run(t, "brokerlab", "clients", command, "--bootstrap-server", server(nil)); !strings.Contains(got.errout, "nothing was checked") {
-			t.Errorf("clients %s without clients = %+v, want a note", command, got)
+	for _, command := range []string{"diff", "lint", "show"} {
+		for _, format := range []string{"table", "json"} {
+			got = run(t, "brokerlab", "clients", command, "--format", format, "--bootstrap-server", server(nil))
+			if got.code != 2 || format == "json" && !json.Valid([]byte(got.out)) {
+				t.Errorf("clients %s --format %s without clients = %+v, want status 2", command, format, got)
+			}
 		}
+	}
+	if got = run(t, "brokerlab", "clients", "list", "--bootstrap-server", server(nil)); got.code != 0 {
+		t.Errorf("clients list without clients = %+v, want status 0", got)
 	}
 }

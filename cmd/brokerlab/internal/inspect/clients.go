@@ -3,6 +3,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -72,6 +73,21 @@ func (o *clientsOptions) run(c *cobra.Command, env cli.Env, withEntries bool, sh
 			}
 		}
 		return cli.PrintResponses(env, err, func() error { return show(clients, err) })
+	})
+}
+
+// examine is [clientsOptions.run] for a command that is about the clients' configurations. Without a client it has
+// no answer, and ends with status 2.
+func (o *clientsOptions) examine(c *cobra.Command, env cli.Env, show func(cli.Env, []observe.Pusher, error) error) error {
+	return o.run(c, env, true, func(clients []observe.Pusher, queryErr error) error {
+		if err := show(env, clients, queryErr); err != nil {
+			return err
+		}
+		if len(clients) == 0 && queryErr == nil {
+			return cli.NotRun(errors.New("nothing was checked: no matching client has pushed its configuration. " +
+				"Compare the filters with brokerlab clients list, or make the clients push (see brokerlab clients jar --help)"))
+		}
+		return nil
 	})
 }
 

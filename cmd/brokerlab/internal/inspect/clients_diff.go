@@ -49,12 +49,12 @@ group.instance.id and transactional.id, which must differ.
 Instances of an application are clients with the same software and the same principal. --by uses the client ID, group.id
 or the software alone instead. Java's producers, consumers and Streams are compared separately.
 
-Needs DESCRIBE on the cluster. Exit status: 0 if nothing differs, otherwise 1.`,
+Needs DESCRIBE on the cluster. Exit status: 0 if nothing differs, 2 if no client matches, otherwise 1.`,
 		Example: `  brokerlab clients diff --bootstrap-server localhost:9092
   brokerlab clients diff --bootstrap-server localhost:9092 --by group --principal User:orders`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return o.run(c, env, true, func(rows []observe.Pusher, queryErr error) error { return o.print(env, rows, queryErr) })
+			return o.examine(c, env, o.print)
 		},
 	}
 	o.addFlags(c)
@@ -66,7 +66,6 @@ Needs DESCRIBE on the cluster. Exit status: 0 if nothing differs, otherwise 1.`,
 // differences and no broker failed, it returns an error with exit status 1. queryErr holds the errors of the brokers
 // that failed.
 func (o *clientsDiffOptions) print(env cli.Env, clients []observe.Pusher, queryErr error) error {
-	noteNoClients(env, clients, queryErr)
 	diffs := observe.PushedDifferences(clients, string(o.by))
 	var err error
 	if o.format == cli.FormatJSON {

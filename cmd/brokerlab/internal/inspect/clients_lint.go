@@ -29,7 +29,7 @@ default.
 
 With --processing-time, max.poll.interval.ms is also checked against the time that the application needs per record.
 
-Needs DESCRIBE on the cluster. Exit status: 0 without findings, otherwise 1.`,
+Needs DESCRIBE on the cluster. Exit status: 0 without findings, 2 if no client matches, otherwise 1.`,
 		Example: `  brokerlab clients lint --bootstrap-server localhost:9092
   brokerlab clients lint --bootstrap-server localhost:9092 --processing-time 700ms`,
 		Args: cobra.NoArgs,
@@ -37,7 +37,7 @@ Needs DESCRIBE on the cluster. Exit status: 0 without findings, otherwise 1.`,
 			if o.processing < 0 {
 				return cli.Usage(fmt.Sprintf("--processing-time must be at least 0, not %v", o.processing))
 			}
-			return o.run(c, env, true, func(rows []observe.Pusher, queryErr error) error { return o.print(env, rows, queryErr) })
+			return o.examine(c, env, o.print)
 		},
 	}
 	o.addFlags(c)
@@ -60,7 +60,6 @@ type jsonAdvice struct {
 // print checks each client's pushed configurations, and writes the findings as JSON or as text. If there are findings
 // and no broker failed, it returns an error with exit status 1. queryErr holds the errors of the brokers that failed.
 func (o *clientsLintOptions) print(env cli.Env, clients []observe.Pusher, queryErr error) error {
-	noteNoClients(env, clients, queryErr)
 	findings := []jsonAdvice{} // encode an empty list as [], not as null
 	for i := range clients {
 		client := &clients[i]
@@ -94,13 +93,6 @@ func (o *clientsLintOptions) print(env cli.Env, clients []observe.Pusher, queryE
 		return cli.Failed(nil)
 	}
 	return err
-}
-
-// noteNoClients prints a note on standard error if the query succeeded but found no client.
-func noteNoClients(env cli.Env, clients []observe.Pusher, queryErr error) {
-	if len(clients) == 0 && queryErr == nil {
-		cli.Noting(env.Stderr)("nothing was checked: no client that matches has pushed its configuration")
-	}
 }
 
 func printAdvice(env cli.Env, findings []jsonAdvice) error {

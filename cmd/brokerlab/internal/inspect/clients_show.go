@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -32,20 +31,12 @@ func newClientsShow(env cli.Env) *cobra.Command {
 		Long: `Show the keys that clients have set. --all adds the keys that have their default value. The broker redacts values that
 look like secrets, even if the client did not.
 
-Needs DESCRIBE on the cluster. Exit status: 0, or 1 if a broker did not respond or no client matches.`,
+Needs DESCRIBE on the cluster. Exit status: 0, 1 if a broker did not respond, or 2 if no client matches.`,
 		Example: `  brokerlab clients show --bootstrap-server localhost:9092 --client-id orders-1
   brokerlab clients show --bootstrap-server localhost:9092 --principal User:alice --all`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return o.run(c, env, true, func(rows []observe.Pusher, queryErr error) error {
-				if err := o.print(env, rows, queryErr); err != nil {
-					return err
-				}
-				if len(rows) == 0 && queryErr == nil {
-					return cli.Failed(errors.New("no matching client has pushed a configuration (see brokerlab clients list)"))
-				}
-				return nil
-			})
+			return o.examine(c, env, o.print)
 		},
 	}
 	o.addFlags(c)
