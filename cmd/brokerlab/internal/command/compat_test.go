@@ -15,9 +15,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/brokerlab/brokerlab/internal/base/software"
 )
 
-// commandBaseline lists the command line of the last release. Each line is a command path, alone or followed by one flag:
+// commandBaseline lists what the help of the last release shows. Each line is a command path, alone or followed by one flag:
 //
 //	brokerlab lab up
 //	brokerlab lab up --timeout duration
@@ -42,9 +44,59 @@ func TestCommandsAndFlagsOfTheLastReleaseStillExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// An empty file gives one empty line, which fails.
-	for _, problem := range incompatibilities(strings.Split(strings.TrimSpace(string(text)), "\n"), roots) {
+	changelog, err := os.ReadFile("../../../../CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	baseline := strings.Split(strings.TrimSpace(string(text)), "\n") // an empty file gives one empty line, which fails
+	baseline = withoutRemovals(baseline, string(changelog), software.Version)
+	for _, problem := range incompatibilities(baseline, roots) {
 		t.Errorf("incompatible with the last release: %s (see Compatibility in CONTRIBUTING.md)", problem)
+	}
+}
+
+func TestTheCompatibilityCheckAcceptsOnlyRemovalsThatTheChangelogNames(t *testing.T) {
+	root := &cobra.Command{Use: "brokerlab"}
+	root.AddCommand(&cobra.Command{Use: "run"})
+	roots := map[string]*cobra.Command{"brokerlab": root}
+	const (
+		oldFlag    = "brokerlab run --keep bool optional"
+		oldCommand = "brokerlab lab\nbrokerlab lab up\nbrokerlab lab up --wait duration"
+	)
+	for name, c := range map[string]struct {
+		baseline, section string
+		problems          int
+	}{
+		"a named flag":                {oldFlag, "Removed `run --keep`.", 0},
+		"a wrapped paragraph":         {oldFlag, "**`brokerlab run\n--keep` is\nremoved.** Use `lab up`.", 0},
+		"commands with their flags":   {oldCommand, "- New: `ui`.\n- Removed `lab` and `lab up`.", 0},
+		"only a subcommand":           {oldCommand, "Removed `lab up`.", 1},
+		"an empty section":            {oldFlag, "", 1},
+		"another flag":                {oldFlag, "Removed `run --kee` and `run --keep-logs`.", 1},
+		"the flag of another command": {oldFlag, "Removed `check --keep`.", 1},
+		"only the flag's command":     {oldFlag, "Removed a warning of `brokerlab run`.", 1},
+		"another change of the flag":  {oldFlag, "- `run --keep` is faster.\n- Removed `ui`.", 1},
+		"an earlier release":          {oldFlag, "## 1.1.0 (abc)\n\nRemoved `run --keep`.", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			changelog := "# Changelog\n\n## 1.2.0 (unreleased)\n\n### Needs action\n\n" + c.section
+			baseline := withoutRemovals(strings.Split(c.baseline, "\n"), changelog, "1.2.0")
+			if problems := incompatibilities(baseline, roots); len(problems) != c.problems {
+				t.Errorf("problems = %q, want %d", problems, c.problems)
+			}
+		})
+	}
+}
+
+func TestTheBaselineHasOnlyWhatTheHelpShows(t *testing.T) {
+	root := &cobra.Command{Use: "tool"}
+	root.AddCommand(&cobra.Command{Use: "owner", Hidden: true})
+	root.Flags().String("file", "", "")
+	root.Flags().String("for-test", "", "")
+	root.Flags().Lookup("for-test").Hidden = true
+	want := []string{"tool", "tool --file string"}
+	if got := baselineOf(map[string]*cobra.Command{"tool": root}); !slices.Equal(got, want) {
+		t.Errorf("baselineOf = %q, want %q", got, want)
 	}
 }
 
@@ -112,13 +164,16 @@ func rootNamed[E any](newRoot func(E, string) *cobra.Command, name string) *cobr
 	return newRoot(env, name)
 }
 
-// baselineOf returns the lines of a baseline. Hidden commands are for brokerlab's own processes and are left out.
+// baselineOf returns the lines of a baseline. It leaves out hidden commands and flags, which no help shows.
 func baselineOf(roots map[string]*cobra.Command) []string {
 	var lines []string
 	var walk func(path string, c *cobra.Command)
 	walk = func(path string, c *cobra.Command) {
 		lines = append(lines, path)
 		flagsOf(c).VisitAll(func(f *pflag.Flag) {
+			if f.Hidden {
+				return
+			}
 			value := cmp.Or(f.Value.Type(), "custom")
 			if f.NoOptDefVal != "" {
 				value += " optional"
@@ -150,6 +205,38 @@ func flagsOf(c *cobra.Command) *pflag.FlagSet {
 	c.Flags().AddFlagSet(c.PersistentFlags())
 	c.Flags().AddFlagSet(c.InheritedFlags())
 	return c.Flags()
+}
+
+// withoutRemovals deletes the lines of a baseline that the changelog's section of a version names as removed. The
+// flags of a removed command need no mention, because [incompatibilities] skips them.
+func withoutRemovals(baseline []string, changelog, version string) []string {
+	removed := namedRemovals(changelog, version)
+	return slices.DeleteFunc(baseline, func(line string) bool {
+		path, spec, isFlag := strings.Cut(strings.TrimPrefix(line, "brokerlab "), " -")
+		if isFlag {
+			name, _, _ := strings.Cut(spec, " ")
+			return slices.Contains(removed, path+" -"+name)
+		}
+		return slices.Contains(removed, path)
+	})
+}
+
+// namedRemovals returns the code spans, without "brokerlab ", of each paragraph and list item with the word "removed" in
+// the changelog's section of a version.
+func namedRemovals(changelog, version string) []string {
+	_, section, _ := strings.Cut(changelog, "\n## "+version+" ")
+	section, _, _ = strings.Cut(section, "\n## ")
+	codeSpan := regexp.MustCompile("`(?:brokerlab )?([^`]+)`")
+	var names []string
+	for _, entry := range regexp.MustCompile(`\n(\n|- )`).Split(section, -1) {
+		if !strings.Contains(strings.ToLower(entry), "removed") {
+			continue
+		}
+		for _, match := range codeSpan.FindAllStringSubmatch(strings.Join(strings.Fields(entry), " "), -1) {
+			names = append(names, match[1])
+		}
+	}
+	return names
 }
 
 // incompatibilities returns a message for each line of a baseline that roots no longer accept.
