@@ -135,7 +135,7 @@ generate: ## rebuild generated code: BPF objects (needs clang-14), the Java jars
 fresh: build ## check that committed generated files are what the code generates
 	@scripts/fresh.sh
 
-compat: ## check that the commands, flags and exported Go API of the last release still exist
+compat: ## check that the commands and flags of the last release still exist, and that its Go guide compiles
 	@scripts/compat.sh
 
 compat-baseline: ## at a release: write the baseline in compat/ from this tree
