@@ -17,7 +17,6 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 	"github.com/brokerlab/brokerlab/netlab"
-	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // Outcome is the result of checking one expected decision.
@@ -61,17 +60,6 @@ func (r *Result) String() string {
 	return fmt.Sprintf("%s %s on %s from %s", r.Principal, r.Operation, r.Resource, r.From)
 }
 
-// CheckLab opens the file and calls [Book.CheckLab].
-//
-// Deprecated: Use [Open] and [Book.CheckLab].
-func CheckLab(ctx context.Context, lab *netlab.Lab, file *topology.Lab, progress func(done, of int)) ([]Result, error) {
-	book, err := Open(file)
-	if err != nil {
-		return nil, err
-	}
-	return book.CheckLab(ctx, lab, progress)
-}
-
 // DecidedBy returns the Rule field in a form for people: an ACL has its file and line instead of its number, as
 // "brokerlab acls lint" prints it.
 func (r *Result) DecidedBy() string {
@@ -100,17 +88,6 @@ type Cluster struct {
 	Servers   []string // host:port
 	Config    *admin.ClientConfig
 	Principal string // the principal that the cluster gives the client
-}
-
-// CheckCluster opens the file and calls [Book.CheckCluster].
-//
-// Deprecated: Use [Open] and [Book.CheckCluster].
-func CheckCluster(ctx context.Context, c Cluster, file *topology.Lab, progress func(done, of int)) ([]Result, error) {
-	book, err := Open(file)
-	if err != nil {
-		return nil, err
-	}
-	return book.CheckCluster(ctx, c, progress)
 }
 
 // CheckCluster checks the expected decisions on an existing cluster, and sends no request that changes anything. It can

@@ -28,7 +28,6 @@ type Gap struct {
 	Wait      time.Duration // how long the evidence may still take; 0 if none is expected
 	Model     string        // the client group whose model causes the gap, if the real library would leave none
 	Final     bool          // the model's gap stays for the rest of the step
-	OfClients bool          // never set; it stays because 0.8.0 has released it
 }
 
 // Exactly is a value that was measured by source.
