@@ -1,6 +1,7 @@
 package netlab
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 	"github.com/brokerlab/brokerlab/netlab/internal/endpoint"
@@ -29,28 +31,42 @@ type ClientSettings struct {
 	Mechanism string
 	// Username and Password are the SASL credentials.
 	Username, Password string
+	// DialTimeout limits each call of a Dial method. It takes the place of sarama's and franz-go's own options, which
+	// have no effect on another dialer. If it is zero, each method has the default of the library that it fits.
+	DialTimeout time.Duration
 
 	dial tlsparams.Dial
 }
 
+// The default dial timeouts of the libraries.
+const (
+	saramaDialTimeout  = 30 * time.Second
+	franzGoDialTimeout = 10 * time.Second
+)
+
 // DialContext opens a TCP connection from the client's address, without TLS. It resolves the names of the lab's nodes,
-// which brokers advertise. It fits kafka-go's Transport.Dial and Dialer.DialFunc.
+// which brokers advertise. It fits kafka-go's Transport.Dial and Dialer.DialFunc. It has no default timeout, because
+// kafka-go puts its own into ctx.
 func (c *ClientSettings) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
-	return c.dial(ctx, network, address)
+	return tlsparams.WithTimeout(c.dial, c.DialTimeout)(ctx, network, address)
 }
 
-// Dial is like [ClientSettings.DialContext], without a context. It lets c serve as sarama's Net.Proxy.Dialer.
+// Dial is like [ClientSettings.DialContext], without a context. It lets c serve as sarama's Net.Proxy.Dialer. Its
+// default timeout is 30 seconds.
 func (c *ClientSettings) Dial(network, address string) (net.Conn, error) {
-	return c.dial(context.Background(), network, address)
+	timeout := cmp.Or(c.DialTimeout, saramaDialTimeout)
+	return tlsparams.WithTimeout(c.dial, timeout)(context.Background(), network, address)
 }
 
 // DialTLSContext is like [ClientSettings.DialContext], and also performs the handshake unless c.TLS is nil. It fits
-// franz-go's kgo.Dialer, which cannot be combined with kgo.DialTLSConfig.
+// franz-go's kgo.Dialer, which cannot be combined with kgo.DialTLSConfig. Its default timeout is 10 seconds, for the
+// connection and the handshake together.
 func (c *ClientSettings) DialTLSContext(ctx context.Context, network, address string) (net.Conn, error) {
-	if c.TLS == nil {
-		return c.dial(ctx, network, address)
+	dial := c.dial
+	if c.TLS != nil {
+		dial = tlsparams.WrapDial(dial, c.TLS)
 	}
-	return tlsparams.WrapDial(c.dial, c.TLS)(ctx, network, address)
+	return tlsparams.WithTimeout(dial, cmp.Or(c.DialTimeout, franzGoDialTimeout))(ctx, network, address)
 }
 
 // ClientSettings returns the settings of a client at an address of a subnet, which is given by its name or by one of

@@ -1,8 +1,11 @@
 package stage
 
 import (
+	"context"
+	"net"
 	"net/netip"
 	"strings"
+	"time"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -11,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 	"github.com/brokerlab/brokerlab/internal/lab/labclient"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -19,7 +23,7 @@ import (
 // Client returns a franz-go client for a listener. The client connects from addr, which must be an address in the
 // subnet with this prefix. It authenticates as the given user, with a password on a SASL listener and with a
 // certificate on an SSL listener. Its seed brokers are all brokers of the stage. The client is closed when the spec
-// ends. For another library, use [Stage.ClientSettings].
+// ends. [kgo.DialTimeout] and its default apply as usual. For another library, use [Stage.ClientSettings].
 func (s *Stage) Client(prefix, addr, listener, user string, options ...kgo.Opt) *kgo.Client {
 	GinkgoHelper()
 	protocol := fleet.Protocol(s.listener(listener).Protocol)
@@ -36,11 +40,27 @@ func (s *Stage) Client(prefix, addr, listener, user string, options ...kgo.Opt) 
 		dial, err = labclient.OverTLS(dial, s.lab, user)
 		Expect(err).NotTo(HaveOccurred())
 	}
-	defaults = append(defaults, kgo.Dialer(dial))
+	dialer := &timedDialer{dial: dial}
+	defaults = append(defaults, kgo.Dialer(dialer.dialContext), kgo.WithHooks(dialer))
 	c, err := kgo.NewClient(append(defaults, options...)...)
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(c.Close)
 	return c
+}
+
+// timedDialer adds a client's [kgo.DialTimeout] to a dialer. franz-go applies that option only to its own.
+type timedDialer struct {
+	dial    tlsparams.Dial
+	timeout time.Duration
+}
+
+// OnNewClient implements [kgo.HookNewClient], which runs before the client's first dial.
+func (d *timedDialer) OnNewClient(c *kgo.Client) {
+	d.timeout, _ = c.OptValue(kgo.DialTimeout).(time.Duration) // the type of that option
+}
+
+func (d *timedDialer) dialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	return tlsparams.WithTimeout(d.dial, d.timeout)(ctx, network, address)
 }
 
 // login returns the SASL mechanism with which a franz-go client logs in as a user.

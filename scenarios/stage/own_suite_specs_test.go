@@ -118,6 +118,22 @@ var _ = Describe("A correct spec", Label("correct"), func() {
 		Expect(s.Reach(ctx, office, "broker", 9092)).To(Succeed())
 	}, SpecTimeout(time.Minute))
 
+	It("has a client whose dial ends after its timeout", func(ctx SpecContext) {
+		s := stage.New(ctx, stage.Subnet(office))
+		pingDuration := func(options ...kgo.Opt) time.Duration {
+			client := s.Client(office, "10.20.0.7", "SSL", "alice", options...)
+			began := time.Now()
+			Expect(client.Ping(ctx)).To(MatchError(context.DeadlineExceeded))
+			return time.Since(began)
+		}
+		Expect(s.Node().Pause(ctx)).To(Succeed())
+		Expect(pingDuration(kgo.DialTimeout(time.Second))).To(BeNumerically("<", 10*time.Second), "in the handshake")
+		Expect(s.Node().Resume(ctx)).To(Succeed())
+		heal := s.Cut(ctx, office)
+		Expect(pingDuration()).To(BeNumerically(">=", 10*time.Second), "by default")
+		heal(ctx)
+	}, SpecTimeout(time.Minute))
+
 	It("lists a cohort at its group's broker of a cluster", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Brokers(2), stage.Subnet(office))
 		cohort := fleet.Cohort{Group: s.Broker(2).Group(office, "SSL", "alice", 3)}

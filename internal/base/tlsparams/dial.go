@@ -5,10 +5,23 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"time"
 )
 
 // Dial connects to host:port, as [net.Dialer.DialContext] does.
 type Dial = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// WithTimeout returns a dialer that gives up after a time, as with [net.Dialer.Timeout]. Zero means no timeout.
+func WithTimeout(dial Dial, timeout time.Duration) Dial {
+	if timeout == 0 {
+		return dial
+	}
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return dial(ctx, network, address)
+	}
+}
 
 // WrapDial returns a dialer that connects with the dial function and then runs a TLS [Handshake] for the dialed
 // address. It is needed because kgo accepts a dialer or a TLS configuration, but not both.
