@@ -56,8 +56,8 @@ func (r *resolver) readConfigFile(fileNode FileNode, node *Node) error {
 			"or an absolute path", fileNode.ConfigFile)
 	}
 	name := relpath.Follow(r.dir, fileNode.ConfigFile)
-	if r.checkFile != nil && r.checkFile(name) != nil {
-		return r.checkFile(name)
+	if err := r.useFile(name); err != nil {
+		return err
 	}
 	content, err := javaprops.ReadFile(name)
 	if err != nil {
@@ -70,7 +70,7 @@ func (r *resolver) readConfigFile(fileNode FileNode, node *Node) error {
 		}
 	}
 	file, err := serverconfig.Parse(name, content, serverconfig.Options{
-		Service: string(fileNode.ConfigService), ServiceFlag: "config-service", Check: r.checkFile,
+		Service: string(fileNode.ConfigService), ServiceFlag: "config-service", Check: r.useFile,
 	})
 	if notBroker, ok := errors.AsType[*serverconfig.NotBrokerError](err); ok && notBroker.Empty {
 		node.ConfigSource.File = &serverconfig.File{Name: name}

@@ -23,6 +23,8 @@ type Lab struct {
 	OmittedACLs    []ACL  `json:"omittedAcls,omitempty"`    // ACLs that match no client, and are not created
 	OmittedACLFile string `json:"omittedAclFile,omitempty"` // the path of a file with further omitted ACLs
 
+	// Files are the paths that the parser read or looked for beside the lab file, such as a config-file and its .env.
+	Files []string `json:"-"`
 	// ACLPositions holds the position of each entry of ACLs, followed by those of OmittedACLs.
 	ACLPositions []Position `json:"-"`
 	// StatedPasswords holds the names of the users whose password the file states, even if it is the default one.

@@ -42,6 +42,7 @@ type textPosition struct{ line, column int }
 // nodes.broker1.expose[0], from which it looks up the line and column.
 type reporter struct {
 	checkFile       func(path string) error // the check function of [ParseChecked]; may be nil
+	usedFiles       []string                // becomes [Lab.Files]
 	file            string
 	positions       map[string]textPosition // by path
 	problems        InvalidError

@@ -78,6 +78,7 @@ func (f *File) resolve(r *reporter, dir string) *Lab {
 	lab.Expect = res.resolveExpectations(f, lab)
 	lab.Scenario = res.resolveScenario(f.Clients, f.Steps, lab)
 	res.checkHostNames(lab)
+	lab.Files = r.usedFiles
 	return lab
 }
 

@@ -22,6 +22,15 @@ const (
 	maxLineBytes   = 64 << 10
 )
 
+// useFile notes a file that is about to be opened, and returns the error of the check of [ParseChecked].
+func (r *resolver) useFile(path string) error {
+	r.usedFiles = append(r.usedFiles, path)
+	if r.checkFile == nil {
+		return nil
+	}
+	return r.checkFile(path)
+}
+
 // resolveSideFile returns the path of the file that a key such as "acl-file" names, or "" if the key is not set. If the
 // file cannot be used, it reports a problem and returns "".
 func (r *resolver) resolveSideFile(key, name string) string {
@@ -31,10 +40,11 @@ func (r *resolver) resolveSideFile(key, name string) string {
 	if !filepath.IsAbs(name) {
 		name = filepath.Join(r.dir, name)
 	}
+	refusal := r.useFile(name)
 	info, err := os.Stat(name)
 	switch {
-	case r.checkFile != nil && r.checkFile(name) != nil:
-		r.errorAt(key, "%v", r.checkFile(name))
+	case refusal != nil:
+		r.errorAt(key, "%v", refusal)
 	case err != nil:
 		r.errorAt(key, "read %s: %v", key, err)
 	case !info.Mode().IsRegular():

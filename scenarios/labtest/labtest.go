@@ -41,6 +41,9 @@ const removeTimeout = time.Minute
 // Each call has its own lab, so parallel tests can use the same addresses. The lab is removed in a clean-up of tb, or
 // when the test process dies. A test that has failed logs the end of each node's log.
 //
+// `go test` runs the test again when a file or an environment variable that the lab uses has changed. It never reuses
+// the result of a lab with a node of kind exec.
+//
 // Start fails the test if this process cannot build labs: see [Main]. With -short it then skips the test.
 func Start(tb testing.TB, labFile string) *Lab {
 	tb.Helper()
@@ -58,7 +61,8 @@ func Start(tb testing.TB, labFile string) *Lab {
 	}
 	lab := &Lab{tb: tb, binary: binary}
 	var built struct {
-		Name string `json:"name"`
+		Name   string          `json:"name"`
+		Inputs *templab.Inputs `json:"inputs"`
 	}
 	pid := strconv.Itoa(os.Getpid())
 	warnings, err := lab.runCommand(tb.Context(), unindent(labFile), &built, "lab", "up", "--for-test", pid, "-")
@@ -66,6 +70,10 @@ func Start(tb testing.TB, labFile string) *Lab {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { lab.remove(built.Name) })
+	if built.Inputs == nil {
+		tb.Fatal(lab.oldBinaryError())
+	}
+	testbinary.WatchInputs(built.Inputs.Files, built.Inputs.Variables)
 	if warnings != "" {
 		tb.Log(warnings)
 	}
@@ -119,12 +127,16 @@ func (l *Lab) runCommand(ctx context.Context, stdin string, result any, args ...
 		err = json.Unmarshal(output, result)
 	}
 	if strings.Contains(stderr, "unknown flag") {
-		return "", fmt.Errorf("%s is older than package labtest: unset BROKERLAB_BINARY, or build it again", l.binary)
+		return "", l.oldBinaryError()
 	}
 	if err != nil {
 		return "", fmt.Errorf("brokerlab %s %s: %w\n%s", args[0], args[1], err, stderr)
 	}
 	return stderr, nil
+}
+
+func (l *Lab) oldBinaryError() error {
+	return fmt.Errorf("%s is older than package labtest: unset BROKERLAB_BINARY, or build it again", l.binary)
 }
 
 // remove takes the lab down. After Ctrl-C, its owner process may have done that already.

@@ -28,6 +28,7 @@ func FromLab(ctx context.Context, lab *topology.Lab, progress func(string)) (*St
 	if err != nil {
 		return nil, err
 	}
+	watchInputs(lab)
 	renamed := *lab
 	renamed.Name = specLabs.Name(os.Getpid(), labCounter.Add(1))
 	options := netlab.Options{Binary: binary, Temporary: true, Progress: progress}

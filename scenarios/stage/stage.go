@@ -128,6 +128,7 @@ func (s *Stage) startLab(ctx context.Context, setup *settings) {
 	setup.exposePorts(ctx, nodes, brokerNames)
 	labTopology, err := setup.labFile(name, nodes).Resolve("")
 	Expect(err).NotTo(HaveOccurred())
+	watchInputs(labTopology)
 	options := netlab.Options{
 		Binary: binary, Temporary: true, Progress: func(line string) { GinkgoWriter.Println(line) },
 	}

@@ -14,6 +14,7 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 
 	"github.com/brokerlab/brokerlab/internal/base/selfstart"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv/testbinary"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -51,6 +52,7 @@ func ParseTarget(text string) (Product, error) {
 	case kind == topology.Kafka && !hasVersion:
 		return Product{Kafka: kafkahome.Default}, nil
 	case kind == topology.Kafka && isPath(version):
+		testbinary.Watch(version)
 		home, err := kafkahome.Open(version)
 		if err != nil {
 			return Product{}, &releaseError{target: text, cause: err}
@@ -145,6 +147,7 @@ func (p Product) Find() error {
 
 // release returns the installed Apache Kafka release that p names.
 func (p Product) release() (kafkahome.Home, error) {
+	p.watchRelease()
 	if p.Home != "" {
 		return kafkahome.At(p.Home)
 	}

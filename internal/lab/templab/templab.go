@@ -1,5 +1,5 @@
 // Package templab names the temporary labs that a process builds for one run, and removes such labs if they were left
-// behind.
+// behind. It also says what the lab of a Go test needs and depends on.
 package templab
 
 import (

@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/testlab"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
+	"github.com/brokerlab/brokerlab/internal/lab/templab"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
@@ -28,6 +29,8 @@ type labUpOptions struct {
 	// testPID, if not 0, is the process of a test of package labtest. The lab file is then standard input, and the lab
 	// ends with that process.
 	testPID int
+	// testInputs are set by load for such a test, which passes them to Go's test cache.
+	testInputs *templab.Inputs
 }
 
 func newLabUp(env cli.Env) *cobra.Command {
@@ -72,6 +75,9 @@ func (o *labUpOptions) load(ctx context.Context, env cli.Env, file string) (*top
 		printWarnings(env, []string{sweepErr.Error()})
 	}
 	topo, err := testlab.Load(text, options.Creator)
+	if err == nil {
+		o.testInputs = testlab.Inputs(topo)
+	}
 	return topo, options, err
 }
 
@@ -121,9 +127,10 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, struct {
 			*netlab.Status
-
 			labconfig.Untested
-		}{st, labconfig.FindUntested(topo)})
+
+			Inputs *templab.Inputs `json:"inputs,omitempty"`
+		}{st, labconfig.FindUntested(topo), o.testInputs})
 	}
 	return printUp(env.Stdout, lab, st)
 }

@@ -1,5 +1,5 @@
-// Package testbinary builds brokerlab for tests, and keeps `go test` from reusing a result after brokerlab has changed.
-// It serves testenv.Binary, stage.Binary and labtest.
+// Package testbinary builds brokerlab for tests, and keeps `go test` from reusing a result after brokerlab or an
+// input of its lab has changed. It serves testenv.Binary, stage.Binary and labtest.
 // e2e/internal/kit has a copy, because it imports no brokerlab code.
 package testbinary
 
@@ -77,6 +77,16 @@ func withoutSumAdvice(output string) string {
 		return "go.sum lacks the modules that only the binary needs."
 	}
 	return strings.TrimSpace(output)
+}
+
+// WatchInputs is like [Watch], for the files and environment variables that a child process reads.
+func WatchInputs(files, variables []string) {
+	for _, file := range files {
+		Watch(file)
+	}
+	for _, name := range variables {
+		_ = os.Getenv(name) // the cache notes the name
+	}
 }
 
 // Watch makes `go test` discard the cached result of this test process when the file at path changes. The cache knows

@@ -95,6 +95,16 @@ func applyTarget(lab *topology.Lab) (*topology.Lab, error) {
 	return scenariofile.Retarget(lab, target)
 }
 
+// Inputs returns what a lab of [Load] depends on, including its target.
+func Inputs(lab *topology.Lab) *templab.Inputs {
+	inputs := templab.InputsOf(lab)
+	inputs.Variables = append(inputs.Variables, stage.TargetVariable)
+	if _, release, ok := strings.Cut(os.Getenv(stage.TargetVariable), ":"); ok {
+		inputs.Files = append(inputs.Files, release) // it may be an archive, of which the nodes know only a copy
+	}
+	return &inputs
+}
+
 // checkKeys refuses the config keys of the text that have no effect. A config-file has many such keys, which only get
 // a warning.
 func checkKeys(written *topology.Lab) error {
