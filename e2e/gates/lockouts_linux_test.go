@@ -109,17 +109,17 @@ func (l *lockout) run(t *testing.T, target string) {
 	}
 }
 
-func TestTheStepsThatStrictSuggestsPassWithAGroupThatIsKeptOut(t *testing.T) {
+func TestTheSuggestedStepsPassWithAGroupThatIsKeptOut(t *testing.T) {
 	t.Parallel()
 	const bobWrites = `{principal: "User:bob", operation: WRITE, resource: "Topic:t"}`
 	text := harness.WithAuthorizer + "acls: [" + harness.AliceWrites + ", " + bobWrites + "]\nclients:\n" +
 		"  a: {" + producerApp + ", listener: SSL, user: alice}\n  guests: {" + producerApp + ", listener: SSL, user: bob}\n" +
 		"steps:\n  - {connect: [a, guests], " + harness.StartAll +
 		"  - {acls: {remove: [" + bobWrites + "]}, until: {guests.denied: '> 0', a.working: 100%}, timeout: 2m}\n"
-	expectSuggestedStepsPass(t, text, 4)
+	expectSuggestedStepsPass(t, text, 2) // only for the group a
 }
 
-func TestTheStepsThatStrictSuggestsPassAfterAnExpectedOutage(t *testing.T) {
+func TestTheSuggestedStepsPassAfterAnExpectedOutage(t *testing.T) {
 	t.Parallel()
 	expectSuggestedStepsPass(t, harness.StandardLab+"clients: {a: {count: 2}}\n"+connectsFirst+
 		"  - {stop: broker1, until: {dropped: 2}}\n  - {for: 100ms, assert: {connected: 0}}\n"+

@@ -17,7 +17,7 @@ func labWithConfig(config string) string {
 	return strings.Replace(harness.StandardLab, "kind: broker", "kind: broker, config: {"+config+"}", 1)
 }
 
-func TestAStrictPassNeedsServedClientsThatHaveMetEachChange(t *testing.T) {
+func TestAPassNeedsServedClientsThatHaveMetEachChange(t *testing.T) {
 	t.Parallel()
 	const producers = "behaviour: produce, topic: t, every: 200ms"
 	const scram = "clients: {a: {count: 2, listener: SASL_SSL, user: alice, mechanism: SCRAM-SHA-256, reconnect: java}}\n"

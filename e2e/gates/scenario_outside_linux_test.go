@@ -120,7 +120,7 @@ func TestAModelDecidesAnUpperBoundOnAttemptsThatItMeets(t *testing.T) {
 	t.Parallel()
 	code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", outsideLab+`nodes: {b: {kind: broker}}
 clients: {a: {count: 2, app: java-producer, topic: t, properties: {reconnect.backoff.ms: 500}}}
-steps: [`+afterWork+"{stop: b, for: 2s, assert: {attempts: '< 10000', dc.kernel.attempts: '< 10000'}}]"))
+steps: [`+afterWork+"{stop: b, for: 2s, assert: {attempts: '< 10000', dc.kernel.attempts: '< 10000'}}, {until: {working: 0}}]"))
 	if s := r.Scenarios[0]; code != 0 || s.Repeated != nil {
 		t.Errorf("run = exit %d, repeated for %v, want a pass of the model:\n%s", code, s.Repeated, s.Message)
 	}

@@ -23,10 +23,10 @@ func TestClientsQueuedBehindAFullLimitHaveTheVerdictThatTheyHaveWithoutParallel(
 			"{disconnect: a}", aConnects,
 		}, 0},
 	} {
-		for _, pace := range []string{"parallel: 2", "rate: 1000"} {
-			t.Run(name+" with "+pace, func(t *testing.T) {
+		for _, pace := range []string{", parallel: 2", ""} {
+			t.Run(name+pace, func(t *testing.T) {
 				t.Parallel()
-				head := labWithConfig("max.connections: 5") + "clients: {a: {count: 20, " + pace + ", " + c.group + "}}\n"
+				head := labWithConfig("max.connections: 5") + "clients: {a: {count: 20" + pace + ", " + c.group + "}}\n"
 				if code, r := (stepList{head, c.steps}).run(t); code != c.code {
 					t.Errorf("run = exit %d with %q, want %d", code, r.Scenarios[0].Message, c.code)
 				}

@@ -42,29 +42,30 @@ func TestIncidentsOfReleasesStillPass(t *testing.T) {
 	kit.Long(t, "it runs the incidents of every release")
 	harness.NeedRoot(t)
 	harness.NeedEveryFeature(t)
-	// The files of these releases leave changes untried.
-	beforeStrict := regexp.MustCompile(`/(a018c49|49d8f6e7|25e9bcae)/`)
-	ranStrictly := map[string]bool{} // by the text of an incident that ran and those of the files that it names
+	// The files of these releases leave changes untried. Their steps must still pass.
+	leavesChanges := regexp.MustCompile(`/(a018c49|49d8f6e7|25e9bcae)/`)
+	hadToPass := map[string]bool{} // by the text of an incident that ran and those of the files that it names
 	eachReleased(t, "incidents/*.yaml", func(t *testing.T, file string) {
 		t.Helper()
 		i := readIncident(t, file)
 		if slices.Contains(incidents(t), i) && !strings.Contains(i.text, "../") { // a file that it names may differ
 			t.Skip("examples/incidents has the same scenario, which TestIncidentsPass runs")
 		}
-		isStrict := !beforeStrict.MatchString(file)
+		mustPass := !leavesChanges.MatchString(file)
 		texts := strings.Join(append(namedFiles(t, file, i), i.text), "\x00")
-		if wasStrict, ran := ranStrictly[texts]; ran && (wasStrict || !isStrict) {
+		if passed, ran := hadToPass[texts]; ran && (passed || !mustPass) {
 			t.Skip("another release has the same scenario and files, which this test runs")
 		}
-		ranStrictly[texts] = isStrict
+		hadToPass[texts] = mustPass
 		i.needDependencies(t)
 		i.takeTurn(t)
-		args := []string{"run", file}
-		if isStrict {
-			args = append(args, "--strict")
-		}
-		if p := harness.RunLong(t, args...); p.Cmd.ProcessState.ExitCode() != 0 {
-			t.Errorf("%v = exit %d, want 0\n%s", args, p.Cmd.ProcessState.ExitCode(), p.LogTail())
+		dir := t.TempDir()
+		p := harness.RunLong(t, "run", file, "--report", dir)
+		code := p.Cmd.ProcessState.ExitCode()
+		junit := harness.ReadFile(t, filepath.Join(dir, "junit.xml"))
+		isOnlyUnchecked := code == 2 && strings.Contains(junit, `<testcase name="unchecked"`)
+		if code != 0 && (mustPass || !isOnlyUnchecked) {
+			t.Errorf("run = exit %d, want 0\n%s", code, p.LogTail())
 		}
 	})
 }
@@ -79,11 +80,11 @@ func TestLabFilesOfReleasesStayValid(t *testing.T) {
 	}
 }
 
-func TestGatesOfReleasesStillPassStrictly(t *testing.T) {
+func TestGatesOfReleasesStillPass(t *testing.T) {
 	t.Parallel()
 	eachReleased(t, "gate.yaml", func(t *testing.T, file string) {
 		t.Helper()
-		if code, r := harness.RunScenarios(t, file, "--strict"); code != 0 {
+		if code, r := harness.RunScenarios(t, file); code != 0 {
 			t.Errorf("run = exit %d, want 0: %+v", code, r)
 		}
 	})

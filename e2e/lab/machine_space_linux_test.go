@@ -24,7 +24,7 @@ topics: {t: {}}
 clients: {a: {count: 2, behaviour: produce, every: 100ms, `+c.group+`}}
 steps: [{connect: a, until: {responses: ">= 30"}, assert: {errors: 0}}]
 `)
-		got := onMachine(t, "mount -t tmpfs -o size=8m none /run", "run", file, "--strict", "--format", "json")
+		got := onMachine(t, "mount -t tmpfs -o size=8m none /run", "run", file, "--format", "json")
 		var r harness.ScenarioRun
 		if err := json.Unmarshal([]byte(got.Stdout), &r); err != nil {
 			t.Fatalf("%s: run = %+v: %v", name, got, err)

@@ -17,7 +17,7 @@ clients:
   vpn: {count: 3, addresses: [10.1.0.5*3]}
 steps: [{connect: [pods, nat, vpn], until: {connected: 100%}, assert: {refused: 0}}]
 `)
-	if code, r := harness.RunScenarios(t, file, "--strict"); code != 0 {
+	if code, r := harness.RunScenarios(t, file); code != 0 {
 		t.Errorf("run = exit %d, want 0: %+v", code, r)
 	}
 }

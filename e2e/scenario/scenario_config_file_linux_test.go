@@ -19,6 +19,7 @@ const (
 	authorizerProperty = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
 	onlySSL            = "listeners=SSL://:9093\ninter.broker.listener.name=SSL\n"
 	nodeWithFile       = harness.OneTopic + harness.PlainSubnet + "nodes: {b: {kind: broker, config-file: server.properties}}\n"
+	brokersMayAct      = "{principal: 'User:*', operation: CLUSTER_ACTION, resource: 'Cluster:kafka-cluster'}"
 	untilWorking       = "steps: [{connect: a, until: {working: 100%}, timeout: 2m}]\n"
 
 	productionProperties = `process.roles=broker,controller
@@ -263,7 +264,7 @@ func TestTheLabsDefaultsGiveNoAccessUnderAConfigFile(t *testing.T) {
 	}
 	for superUsers, want := range map[string]int{"": 2, "super.users=User:admin": 0} {
 		admin := besideProperties(t, "listeners=SASL_SSL://:9093,PLAINTEXT://:9092\nsasl.enabled.mechanisms=PLAIN\n"+authorizerProperty+superUsers,
-			nodeWithFile+"clients: {a: {count: 1, app: java-producer, topic: t, user: admin}}\n"+untilWorking)
+			nodeWithFile+"acls: ["+brokersMayAct+"]\nclients: {a: {count: 1, app: java-producer, topic: t, user: admin}}\n"+untilWorking)
 		if code, r := harness.RunScenarios(t, admin); code != want || len(r.Scenarios[0].Unchecked) != want/2 {
 			t.Errorf("run as admin with %q = exit %d, want %d: %+v", superUsers, code, want, r)
 		}

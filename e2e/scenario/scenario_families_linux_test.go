@@ -18,7 +18,7 @@ clients: {v4: {count: 2, user: alice, from: old}, v6: {count: 2, user: alice, fr
 `
 	for condition, want := range map[string]int{"v6.connected: 2, connections: 4": 0, "v6.connected: 0": 1} {
 		steps := "steps: [{connect: v6, until: {v6.attempts: '>= 2'}}, {connect: v4, until: {v4.connected: 2}, assert: {" + condition + "}}]"
-		code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", lab+steps), "--strict", "--target", target)
+		code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", lab+steps), "--target", target)
 		if code != want {
 			t.Errorf("run with %s = exit %d, want %d: %+v", condition, code, want, r)
 		}

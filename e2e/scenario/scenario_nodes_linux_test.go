@@ -25,7 +25,7 @@ const endJob = `  - {exec: {in: dc, cmd: 'touch $BROKERLAB_LAB_DIR/nodes/job/end
 //nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestAScenarioPausesReconfiguresAndAwaitsNodes(t *testing.T) {
 	harness.NeedIdleMachine(t)
-	file := harness.WriteFile(t, t.TempDir(), "nodes.yaml", nodesHead+`  - {connect: pollers, until: {connected: 2}}
+	file := harness.WriteFile(t, t.TempDir(), "nodes.yaml", strings.Replace(nodesHead, "  leak: {count: 300}\n", "", 1)+`  - {connect: pollers, until: {connected: 2}}
   - {pause: [broker1, job], for: 100ms, assert: {responses: 0}}
   - {restart: broker1, with: {config: {max.connections: 3}}, until: {connected: 3, broker.connections: 3}}
   - quota: {user: alice, producer_byte_rate: 5}
@@ -34,7 +34,7 @@ func TestAScenarioPausesReconfiguresAndAwaitsNodes(t *testing.T) {
   - resume: job
 `+endJob+`  - {await: job, status: 3, output: giving up}
   - start: job
-  - pause: [broker1, job]
+  - {pause: [broker1, job], for: 100ms, assert: {responses: 0}}
 `)
 	if code, r := harness.RunScenarios(t, file); code != 0 {
 		t.Errorf("run = exit %d, want 0: %+v", code, r)

@@ -23,6 +23,8 @@ func TestAConfigStepIsAppliedAfterClientsHaveEvictedTheRunner(t *testing.T) {
 	harness.NeedIdleMachine(t)
 	file := harness.WriteFile(t, t.TempDir(), "evicting.yaml", evictingHead+`  - {config: {broker1: {listener.name.ssl.max.connections: 20}}, until: {connected: 9}}
   - {config: {broker1: {max.connections: 50}}, for: 500ms, assert: {connected: 9, dropped: 0, kernel.served.max: 9}}
+  - {disconnect: a}
+  - {connect: a, until: {connected: 9}}
 `)
 	for _, target := range []string{"brokerlab", "kafka"} {
 		t.Run(target, func(t *testing.T) {
@@ -78,7 +80,7 @@ subnets: {dc: {cidr: 10.1.0.0/24}}
 clients: {a: {count: 3}, leak: {count: 300}}
 steps:
   - {connect: a, until: {connected: 3}}
-  - {connect: leak, for: 2s, assert: {a.connected: 3}}
+  - {connect: leak, for: 2s, assert: {a.connected: 3, leak.connected: "< 100%"}}
 `)
 	code, r := harness.RunScenarios(t, file)
 	if steps := r.Scenarios[0].Steps; code != 0 || len(steps[0].Notes) > 0 || !strings.Contains(strings.Join(steps[1].Notes, ""), "open-files is 200") {

@@ -70,7 +70,7 @@ func TestRunAndExplainAgreeOnThePrincipalsOfGeneratedConfigs(t *testing.T) {
 			}
 			scenario := "name: drawn\nnodes: {b: {kind: broker, config-file: server.properties}}\n" + harness.PlainSubnet +
 				"topics: {t0: {}, t1: {}, t2: {}, t3: {}}\nusers: {ann: {dn: '" + subject + "'}}\n" +
-				"acls:\n" + acls.String() + "clients:\n" + clients.String() +
+				"acls:\n  - " + brokersMayAct + "\n" + acls.String() + "clients:\n" + clients.String() +
 				"steps: [{connect: [g0, g1, g2, g3], until: {working: 100%}, timeout: 1m, assert: {denied: 0}}]\n"
 			if code, r := harness.RunScenarios(t, harness.WriteFile(t, dir, "s.yaml", scenario), target); code != 0 {
 				t.Errorf("seed %d: run = exit %d, want 0: %s\n%s\n%s", seed, code, r.Scenarios[0].Message, properties, scenario)

@@ -87,21 +87,20 @@ func TestReportsHaveTheNotesOfStepsAndTheClientsThatNeverStarted(t *testing.T) {
 	harness.NeedIdleMachine(t)
 	g, dir := gomega.NewWithT(t), t.TempDir()
 	code, _ := harness.RunScenarios(t, "--report-dir", dir, harness.WriteFile(t, dir, "a.yaml", `name: test
-nodes: {broker1: {kind: broker, config: {listener.name.ssl.max.connections: 2}}}
+nodes: {broker1: {kind: broker}}
 subnets: {dc: {cidr: 10.1.0.0/24}}
-clients: {held: {count: 9, listener: SSL, parallel: 1}, all: {count: 3, listener: PLAINTEXT}}
+clients: {held: {count: 9, listener: SSL, rate: 0.01}, all: {count: 3, listener: PLAINTEXT}}
 steps:
-  - {connect: [held, all], until: {held.connected: 2, all.connected: 3}}
-  - {for: 300ms, assert: {held.waiting: 1, all.refused: 0}}
+  - {connect: [held, all], until: {held.connected: 1, all.connected: 3}}
+  - {for: 300ms, assert: {held.waiting: 0, all.refused: 0}}
   - disconnect: [held, all]
 `))
-	g.Expect(code).To(gomega.Equal(0))
+	g.Expect(code).To(gomega.Equal(2))
 	for name, inStepTwo := range map[string]string{"report.html": "Step 2: ", "report.json": "Step 2: ", "junit.xml": `<system-out>✓ 2\. [^<]*`} {
 		g.Expect(harness.ReadFile(t, filepath.Join(dir, name))).To(gomega.And(
-			gomega.MatchRegexp(inStepTwo+"held: 6 of 9 clients have not started yet"),
-			gomega.ContainSubstring("6 of 9 clients of group held, not started by the end"),
-			gomega.ContainSubstring("all.refused = 0 in step 2 (no evidence: 0 of 0 attempts)"),
+			gomega.MatchRegexp(inStepTwo+"held: 8 of 9 clients have not started yet"),
+			gomega.ContainSubstring("8 of 9 clients of group held, not started by the end"),
+			gomega.ContainSubstring("no evidence: 0 of 0 attempts"),
 			gomega.Not(gomega.ContainSubstring("of group all"))), name)
 	}
-	g.Expect(harness.ReadFile(t, filepath.Join(dir, "report.html"))).To(gomega.ContainSubstring("<span>passed, but not everything was checked</span>"))
 }

@@ -16,7 +16,7 @@ func TestWithoutEBPFAStepWaitsOnlyForWhatCanBeMeasured(t *testing.T) {
 	} {
 		step := "  - {connect: apps, until: {connected: 5, " + until + "}, timeout: 1m, assert: {connected: 5}}\n"
 		began := time.Now()
-		code, r := harness.RunScenariosWith(t, withoutAccounting, harness.WriteFile(t, t.TempDir(), "a.yaml", harness.ScenarioHead+step))
+		code, r := harness.RunScenariosWith(t, withoutAccounting, harness.WriteFile(t, t.TempDir(), "a.yaml", harness.ScenarioHeadWith("apps")+step))
 		if took := time.Since(began); code != want || took >= time.Minute {
 			t.Errorf("until %s = exit %d after %v, want %d before the timeout: %+v", until, code, took, want, r)
 		}

@@ -1,5 +1,10 @@
 package harness
 
+import (
+	"slices"
+	"strings"
+)
+
 // ScenarioHead is a lab whose steps begin in line 9.
 const ScenarioHead = `name: test
 nodes: {broker1: {kind: broker, config: {max.connections: 6}}}
@@ -10,6 +15,14 @@ clients:
   pollers: {count: 1, behaviour: metadata, every: 50ms, request-timeout: 2s}
 steps:
 `
+
+// ScenarioHeadWith is ScenarioHead with only one of its groups, because a run does not pass with one that never starts.
+func ScenarioHeadWith(group string) string {
+	isOtherGroup := func(line string) bool {
+		return strings.HasPrefix(line, "  ") && !strings.HasPrefix(line, "  "+group+":")
+	}
+	return strings.Join(slices.DeleteFunc(strings.Split(ScenarioHead, "\n"), isOtherGroup), "\n")
+}
 
 // ConnectApps is a step that connects the group apps of ScenarioHead.
 const ConnectApps = "  - connect: apps\n    until: {connected: 5}\n"

@@ -36,3 +36,8 @@ steps:
     assert: {mute.connected: 0, mute.waiting: 2, kernel.served: 7}
   - kill: broker1
     until: {dropped: 7, mute.refused: 2, kernel.established: 0}
+  - disconnect: [nat, wrong, paced, mute]
+  - start: broker1
+  - {connect: apps, until: {apps.connected: 14}}
+  - disconnect: apps
+  - {connect: [nat, wrong, paced], until: {nat.connected: 3, wrong.failed: 2, paced.connected: 4}}

@@ -29,3 +29,5 @@ steps:
     until: {responses: ">= 16"}
     assert: {request.p50: ">= 100ms"}
   - exec: {in: dc, cmd: 'test -f "$FILE" && test -f "$BROKERLAB_LAB_DIR/properties/sasl_ssl/alice.properties"', env: {FILE: requests.yaml}}
+  - disconnect: [writers, readers]
+  - {connect: [writers, readers], until: {connected: 8}, assert: {errors: 0}}

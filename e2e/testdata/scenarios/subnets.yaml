@@ -24,4 +24,4 @@ steps:
   - disconnect: v6
     until: {dc.kernel.established: 3}
   - kill: broker1
-    until: {dc.kernel.established: 0, shop.kernel.established: 0}
+    until: {dc.kernel.established: 0, shop.kernel.established: 0, connected: 0}
