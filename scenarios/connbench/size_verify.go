@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/proc"
 	"github.com/brokerlab/brokerlab/internal/base/wait"
 )
@@ -16,23 +17,13 @@ import (
 // stallTimeout ends a phase that has made no progress for this long. It exceeds a Java client's longest setup timeout.
 const stallTimeout = 45 * time.Second
 
-// VerifyOutcome is the result of a [Verification].
-type VerifyOutcome string
-
-// The outcomes.
-const (
-	VerifyPassed       VerifyOutcome = "passed"
-	VerifyFailed       VerifyOutcome = "failed"
-	VerifyInconclusive VerifyOutcome = "inconclusive"
-)
-
 // Verification is what happened to a broker with the proposed limit: under twice as many clients as its limit, after
 // a restart and, for Apache Kafka, under producers and consumers.
 type Verification struct {
-	Outcome VerifyOutcome `json:"outcome"`
-	Text    string        `json:"text"`
-	Clients int           `json:"clients"` // of the first two phases
-	Phases  []VerifyPhase `json:"phases"`
+	Outcome outcome.Outcome `json:"outcome"`
+	Text    string          `json:"text"`
+	Clients int             `json:"clients"` // of the first two phases
+	Phases  []VerifyPhase   `json:"phases"`
 	// PeakBytes is the broker's highest resident memory, plus the kernel's memory for its connections if that is known.
 	PeakBytes int64    `json:"peakBytes,omitempty"`
 	Log       []string `json:"log,omitempty"` // the end of the log of a broker that ran out of memory or ended
@@ -81,7 +72,7 @@ func (m *sizeMeter) verifier() *verifier {
 
 // verify applies the proposal, and runs all phases up to the first that does not pass.
 func (v *verifier) verify(ctx context.Context) *Verification {
-	result := &Verification{Outcome: VerifyPassed, Clients: 2 * v.size.Proposal, Phases: []VerifyPhase{}}
+	result := &Verification{Outcome: outcome.Passed, Clients: 2 * v.size.Proposal, Phases: []VerifyPhase{}}
 	v.verification = result
 	v.stopWatch = func() {}
 	err := v.runPhases(ctx)
@@ -94,9 +85,9 @@ func (v *verifier) verify(ctx context.Context) *Verification {
 		return result
 	}
 	result.Text = err.Error()
-	result.Outcome = VerifyInconclusive
+	result.Outcome = outcome.Inconclusive
 	if _, failed := errors.AsType[brokerError](err); failed {
-		result.Outcome = VerifyFailed
+		result.Outcome = outcome.Failed
 	}
 	return result
 }

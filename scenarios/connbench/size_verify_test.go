@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -17,18 +18,18 @@ func TestAVerificationPassesOnlyWithEvidence(t *testing.T) {
 		restart error
 		limits  []LimitValue
 		room    *int
-		want    VerifyOutcome
+		want    outcome.Outcome
 		cause   string
 	}{
-		"the limit is ignored": {want: VerifyFailed, cause: "does not hold"},
-		"too much memory":      {memory: 1 << 20, want: VerifyFailed, cause: "--memory"},
+		"the limit is ignored": {want: outcome.Failed, cause: "does not hold"},
+		"too much memory":      {memory: 1 << 20, want: outcome.Failed, cause: "--memory"},
 		"no restart": {
-			restart: errors.New("the lab is gone"), want: VerifyInconclusive, cause: "the lab is gone",
+			restart: errors.New("the lab is gone"), want: outcome.Inconclusive, cause: "the lab is gone",
 		},
-		"few descriptors": {room: new(9), want: VerifyInconclusive, cause: "ulimit -n"},
+		"few descriptors": {room: new(9), want: outcome.Inconclusive, cause: "ulimit -n"},
 		"a lower limit": {
 			limits: []LimitValue{{Name: MaxConnections, Key: MaxConnections, Value: 5}},
-			want:   VerifyInconclusive, cause: "max.connections=5",
+			want:   outcome.Inconclusive, cause: "max.connections=5",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

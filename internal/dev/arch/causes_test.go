@@ -37,6 +37,7 @@ func usableByCauses() map[string][]string {
 
 		module + "/broker/acl":                  all,
 		module + "/broker/protocol":             {"DescribeLimitsResponse*", "NoLimit", "Scope*"},
+		module + "/internal/base/outcome":       all,
 		module + "/internal/base/textfmt":       {"Plural", "Printable"},
 		module + "/internal/kafka/principal":    {"Anonymous"},
 		module + "/internal/observe":            {"Broker", "Listener", "Tightest"},

@@ -21,11 +21,11 @@ func compare(runs []*Result) report.Table {
 	for _, r := range runs {
 		_, values := r.heading()
 		t.Columns = append(t.Columns, values)
-		outcome := string(r.Outcome)
+		text := string(r.Outcome)
 		if r.Repeated != nil {
-			outcome += ", with libraries"
+			text += ", with libraries"
 		}
-		outcomes = append(outcomes, outcome)
+		outcomes = append(outcomes, text)
 		unchecked = append(unchecked, strconv.Itoa(len(r.Unchecked)))
 		steps = max(steps, len(r.Steps))
 	}

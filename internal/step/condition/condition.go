@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 )
 
 // Op compares an observed value with the expected one.
@@ -35,59 +37,26 @@ func (c *Condition) String() string {
 	return strings.TrimPrefix(c.Prefix+"."+c.Metric.Name, ".") + " " + string(c.Op) + " " + c.operand
 }
 
-// Outcome is how a check ended.
-type Outcome string
-
-// The outcomes of checking a condition.
-const (
-	Passed      Outcome = "passed"
-	Failed      Outcome = "failed"
-	NotMeasured Outcome = "not measured"
-	NoEvidence  Outcome = "no evidence" // the condition holds, but only for an [Observation.Empty]
-)
-
-// Inconclusive is the outcome of a review that found nothing wrong, but could not check everything. No
-// condition has it.
-const Inconclusive = "inconclusive"
-
-// OfReview returns the outcome of a review from the number of its findings and what it could not check.
-func OfReview(failures int, doubts []string) Outcome {
-	switch {
-	case failures > 0:
-		return Failed
-	case len(doubts) > 0:
-		return Inconclusive
-	}
-	return Passed
-}
-
-// Worst returns failed if any outcome is, else the first that is not passed, else passed. Each report has its own word for what
-// could not be decided, and all share the words of [Passed] and [Failed].
-func Worst[O ~string](outcomes ...O) O {
-	worst := O(Passed)
-	for _, o := range outcomes {
-		if o == O(Failed) || worst == O(Passed) {
-			worst = o
-		}
-	}
-	return worst
-}
-
 // Result holds the outcome of a condition and the observation behind it.
 type Result struct {
-	Outcome  Outcome
-	Observed string // the observed value, formatted for display; "" without an observation
-	Note     string // the source of the value, or why the condition was not measured
-	Gap      *Gap   // the gap that prevented a measurement, if any
+	Outcome  outcome.Outcome // inconclusive if the condition was not measured, or has no evidence
+	Observed string          // the observed value, formatted for display; "" without an observation
+	Note     string          // the source of the value, or why the condition was not measured
+	Gap      *Gap            // the gap that prevented a measurement, if any
+	// NoEvidence marks an inconclusive condition that holds, but only for an [Observation.Empty].
+	NoEvidence bool
 }
+
+// IsUnmeasured reports whether the observation leaves open if the condition holds.
+func (r Result) IsUnmeasured() bool { return r.Outcome == outcome.Inconclusive && !r.NoEvidence }
 
 // Check evaluates c.
 func (c *Condition) Check(o Observation) Result {
 	if !o.Measured && len(o.Gaps) > 0 {
-		return Result{Outcome: NotMeasured, Note: o.Gaps[0].Why, Gap: &o.Gaps[0]}
+		return Result{Outcome: outcome.Inconclusive, Note: o.Gaps[0].Why, Gap: &o.Gaps[0]}
 	}
 	if !o.Measured || math.IsNaN(o.Low) || math.IsNaN(o.High) || c.Name != "" && o.Name == "" {
-		return Result{Outcome: NotMeasured, Note: o.Note}
+		return Result{Outcome: outcome.Inconclusive, Note: o.Note}
 	}
 	r := Result{Observed: c.observed(o), Note: o.Note}
 	gap := slices.IndexFunc(o.Gaps, func(g Gap) bool {
@@ -96,15 +65,15 @@ func (c *Condition) Check(o Observation) Result {
 	})
 	switch always, never := c.holds(o); {
 	case never:
-		r.Outcome = Failed
+		r.Outcome = outcome.Failed
 	case gap >= 0:
-		r.Outcome, r.Note, r.Gap = NotMeasured, o.Gaps[gap].Why, &o.Gaps[gap]
+		r.Outcome, r.Note, r.Gap = outcome.Inconclusive, o.Gaps[gap].Why, &o.Gaps[gap]
 	case always && o.Empty:
-		r.Outcome = NoEvidence
+		r.Outcome, r.NoEvidence = outcome.Inconclusive, true
 	case always:
-		r.Outcome = Passed
+		r.Outcome = outcome.Passed
 	default:
-		r.Outcome, r.Note = NotMeasured, "only a bound is known, and it does not decide the condition; "+o.Note
+		r.Outcome, r.Note = outcome.Inconclusive, "only a bound is known, and it does not decide the condition; "+o.Note
 	}
 	return r
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 )
 
 func scope() *Scope {
@@ -108,7 +110,7 @@ func TestAConditionPassesOnlyIfEveryPossibleValueSatisfiesIt(t *testing.T) {
 		Exactly(4, ""), Exactly(5, ""), Exactly(6, ""), AtLeast(4, ""), AtLeast(5, ""), AtLeast(6, ""), Between(3, 5, ""),
 		Unavailable("no"), Exactly(math.NaN(), ""),
 	}
-	letters := map[Outcome]string{Passed: "P", Failed: "F", NotMeasured: "?"}
+	letters := map[outcome.Outcome]string{outcome.Passed: "P", outcome.Failed: "F", outcome.Inconclusive: "?"}
 	for op, want := range map[string]string{
 		"<": "PFF?FF???", "<=": "PPF??FP??", ">": "FFP??PF??", ">=": "FPP?PP???", "=": "FPF??F???", "!=": "PFP??P???",
 	} {
@@ -125,12 +127,12 @@ func TestAConditionPassesOnlyIfEveryPossibleValueSatisfiesIt(t *testing.T) {
 
 func TestNamesAreComparedWhole(t *testing.T) {
 	o := Exactly(300, "")
-	if c := parse(t, "limit!=none"); c.Check(o).Outcome != NotMeasured {
+	if c := parse(t, "limit!=none"); c.Check(o).Outcome != outcome.Inconclusive {
 		t.Errorf("%s without a name = %+v, want it not measured", c.String(), c.Check(o))
 	}
 	o.Name = "listener.name.ssl.max.connections"
-	for text, want := range map[string]Outcome{
-		"limit=listener.name.SSL.max.connections": Passed, "limit=max.connections": Failed, "limit!=none": Passed, "limit=300": Passed,
+	for text, want := range map[string]outcome.Outcome{
+		"limit=listener.name.SSL.max.connections": outcome.Passed, "limit=max.connections": outcome.Failed, "limit!=none": outcome.Passed, "limit=300": outcome.Passed,
 	} {
 		if c := parse(t, text); c.Check(o).Outcome != want {
 			t.Errorf("%s = %+v, want %s", text, c.Check(o), want)

@@ -162,12 +162,12 @@ func (r *impactReport) printAddresses(w wrapped, title string, addresses []aclim
 }
 
 // printVerdict writes the outcome of a check, and what keeps it from passing. Those texts must be safe for a terminal.
-func printVerdict(w wrapped, outcome condition.Outcome, result string, unproven []string) {
+func printVerdict(w wrapped, ended condition.Outcome, result string, unproven []string) {
 	end := "."
-	if outcome != condition.Failed && len(unproven) > 0 {
+	if ended != condition.Failed && len(unproven) > 0 {
 		end = ", but:"
 	}
-	w.line("", strings.ToUpper(string(outcome))+": "+result+end)
+	w.line("", strings.ToUpper(string(ended))+": "+result+end)
 	for _, text := range unproven {
 		first, command, _ := strings.Cut(text, "\n")
 		w.line("  - ", first)

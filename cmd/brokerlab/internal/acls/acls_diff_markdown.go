@@ -58,7 +58,7 @@ func (r *diffReport) printMarkdown(out io.Writer) error {
 }
 
 // printCheck writes the result of --connections or --log in the chosen format. In Markdown it is the text as a code block.
-func (o *aclsDiffOptions) printCheck(out io.Writer, outcome condition.Outcome, asText, asJSON func(io.Writer) error) error {
+func (o *aclsDiffOptions) printCheck(out io.Writer, ended condition.Outcome, asText, asJSON func(io.Writer) error) error {
 	if o.format == cli.FormatJSON {
 		return asJSON(out)
 	} else if o.format != cli.FormatMarkdown {
@@ -70,6 +70,6 @@ func (o *aclsDiffOptions) printCheck(out io.Writer, outcome condition.Outcome, a
 	if len(text) > 2*commentBytes { // the verdict is at the end
 		text = text[:strings.LastIndexByte(text[:commentBytes], '\n')+1] + "…" + text[strings.LastIndexByte(text[:len(text)-commentBytes], '\n')+1:]
 	}
-	_, err := fmt.Fprintf(out, "### ACL check: %s\n\n    %s\n", outcome, strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n    "))
+	_, err := fmt.Fprintf(out, "### ACL check: %s\n\n    %s\n", ended, strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n    "))
 	return err
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchgate"
-	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 const defaultJUnit = "bench-junit.xml"
@@ -102,7 +102,9 @@ func (o *benchGate) writeJUnit(r *benchgate.Report) error {
 // printChecks prints a line for each check, and then a summary. If severalRuns is set, the checks are grouped under the
 // name of their run.
 func printChecks(text *strings.Builder, report *benchgate.Report, severalRuns bool) {
-	const width = len(condition.NotMeasured) + 2 // the longest outcome and two spaces
+	const notMeasured = "NOT MEASURED"
+	const width = len(notMeasured) + 2 // the longest label and two spaces
+	labels := map[outcome.Outcome]string{outcome.Passed: "passed", outcome.Failed: "FAILED", outcome.Inconclusive: notMeasured}
 	currentRun := ""
 	for i := range report.Checks {
 		check := &report.Checks[i]
@@ -110,17 +112,13 @@ func printChecks(text *strings.Builder, report *benchgate.Report, severalRuns bo
 			currentRun = check.Run
 			text.WriteString(currentRun + ":\n")
 		}
-		outcome := string(check.Outcome)
 		line := check.Name
-		if check.Outcome != condition.Passed {
-			outcome = strings.ToUpper(outcome)
-		}
 		if detail := check.Detail(); detail != "" {
 			line += ": " + detail
 		}
 		singleSpaced := strings.Join(strings.Fields(line), " ")
 		// writing to a strings.Builder cannot fail
-		_ = textfmt.PrintHanging(text, textfmt.PadGap(outcome, width), textfmt.Printable(singleSpaced))
+		_ = textfmt.PrintHanging(text, textfmt.PadGap(labels[check.Outcome], width), textfmt.Printable(singleSpaced))
 	}
 	text.WriteString("checks: " + report.Summary() + "\n")
 }

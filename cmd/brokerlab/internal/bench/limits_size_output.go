@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
@@ -139,11 +140,11 @@ func (z namedSize) conclusion() string {
 }
 
 func (z namedSize) disproved() bool {
-	return z.Verification != nil && z.Verification.Outcome == connbench.VerifyFailed
+	return z.Verification != nil && z.Verification.Outcome == outcome.Failed
 }
 
 func (z namedSize) inconclusive() bool {
-	return z.Proposal == 0 || z.Verification != nil && z.Verification.Outcome == connbench.VerifyInconclusive
+	return z.Proposal == 0 || z.Verification != nil && z.Verification.Outcome == outcome.Inconclusive
 }
 
 // configLines returns lines of server.properties. Scripts take the last, so it is the limit or a comment.

@@ -7,6 +7,7 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
@@ -20,7 +21,7 @@ func TestAnAnswerFitsThirtyLinesAndEndsWithALineOfProperties(t *testing.T) {
 			Key: "max.connections", Proposal: 1570, Configs: configs, Backlogged: new(78), DescriptorsNeeded: 2014,
 			Limits: make([]connbench.SizeLimit, 5), Load: twoLines, Caution: twoLines,
 			Warnings: []string{twoLines, twoLines}, Unknown: slices.Repeat([]string{twoLines}, 20),
-			Verification: &connbench.Verification{Outcome: connbench.VerifyPassed, Text: twoLines},
+			Verification: &connbench.Verification{Outcome: outcome.Passed, Text: twoLines},
 		}}
 		lines := slices.Collect(strings.Lines(z.text()))
 		if len(lines) > 30 || !strings.HasPrefix(lines[len(lines)-1], lastLine) {

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 )
 
 // Exit statuses. A command's help lists those that it uses.
@@ -52,11 +52,11 @@ func DefaultStatus(status int, err error) error {
 }
 
 // Verdict ends a command whose checks had this outcome. A failed check outranks err, and only a pass without an error is success.
-func Verdict[O ~string](outcome O, err error) error {
+func Verdict(o outcome.Outcome, err error) error {
 	switch {
-	case outcome == O(condition.Failed):
+	case o == outcome.Failed:
 		return Failed(err)
-	case outcome != O(condition.Passed) || err != nil:
+	case o != outcome.Passed || err != nil:
 		return NotRun(err)
 	}
 	return nil

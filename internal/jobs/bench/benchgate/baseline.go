@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
@@ -126,7 +127,7 @@ func (b *baseline) heapHasGarbage() bool {
 func (b *baseline) check(r *connbench.Result) []Check {
 	c := connbench.NewComparison([]connbench.Named{{Result: b.result}, {Result: r}})
 	checks := []Check{b.checkSettings(r, c.Differences)}
-	if checks[0].Outcome != condition.Passed {
+	if checks[0].Outcome != outcome.Passed {
 		return checks
 	}
 	compared, missed := map[string]bool{}, map[int]bool{}
@@ -171,7 +172,7 @@ func (b *baseline) checkSettings(r *connbench.Result, differences []connbench.Di
 	if r.Started.Equal(b.result.Started) {
 		notes = append(notes, "the run is the baseline itself")
 	}
-	return Check{Kind: Regression, Name: sameSettings, Outcome: condition.Passed, Note: strings.Join(notes, "; ")}
+	return Check{Kind: Regression, Name: sameSettings, Outcome: outcome.Passed, Note: strings.Join(notes, "; ")}
 }
 
 // checkMissedStep is about a step that only the baseline made. One that the run never asked for is covered by the setting "steps".
@@ -182,7 +183,7 @@ func (b *baseline) checkMissedStep(r *connbench.Result, step int) []Check {
 	name, note := fmt.Sprintf("step %d was reached", step), "the baseline made this step; "+r.Verdict.Text
 	tooFew := !within(float64(connected(b.result)), float64(connected(r)), b.tolerances["connected"])
 	if b.gates("connected") && tooFew && shortageBehind(r, "connected", step) == "" {
-		return []Check{{Kind: Regression, Name: name, Outcome: condition.Failed, Observed: fmt.Sprintf("ended at %d", connected(r)), Note: note}}
+		return []Check{{Kind: Regression, Name: name, Outcome: outcome.Failed, Observed: fmt.Sprintf("ended at %d", connected(r)), Note: note}}
 	}
 	return []Check{notMeasured(Regression, name, note)}
 }
@@ -200,7 +201,7 @@ func (b *baseline) checkFigure(r *connbench.Result, f *connbench.ComparedFigure)
 		return notMeasured(Regression, name, reason)
 	}
 	c := Check{
-		Kind: Regression, Name: name, Outcome: condition.Failed, Value: f.Values[1], Baseline: f.Values[0], Ratio: f.Ratios[1],
+		Kind: Regression, Name: name, Outcome: outcome.Failed, Value: f.Values[1], Baseline: f.Values[0], Ratio: f.Ratios[1],
 		Observed: fmt.Sprintf("%s, baseline %s, ratio %s", f.Text(1), f.Text(0), f.RatioText(1)),
 	}
 	larger, smaller := *f.Values[1], *f.Values[0]
@@ -220,7 +221,7 @@ func (b *baseline) checkFigure(r *connbench.Result, f *connbench.ComparedFigure)
 	if shortage := shortageBehind(b.result, f.Name, f.Step); shortage != "" { // a slow baseline would hide a regression
 		return notMeasured(Regression, name, "save a new baseline, because the baseline lacked CPU time: "+shortage)
 	}
-	c.Outcome = condition.Passed
+	c.Outcome = outcome.Passed
 	return c
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
@@ -171,7 +172,7 @@ func (g *Gate) checkEnd(r *connbench.Result) []Check {
 	case r.Verdict.CPUShortage != "":
 		return []Check{notMeasured(Completion, "the run had enough CPU time", r.Verdict.CPUShortage)}
 	case r.Verdict.Kind == connbench.EndLatency:
-		return []Check{{Kind: Completion, Name: "first responses stayed within --max-latency", Outcome: condition.Failed, Note: r.Verdict.Text}}
+		return []Check{{Kind: Completion, Name: "first responses stayed within --max-latency", Outcome: outcome.Failed, Note: r.Verdict.Text}}
 	case stoppedShort(r):
 		return []Check{notMeasured(Completion, name, r.Verdict.Text)}
 	case reducedReason(r) != "":

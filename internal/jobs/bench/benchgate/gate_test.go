@@ -11,15 +11,15 @@ import (
 
 	"github.com/onsi/ginkgo/v2/reporters"
 
-	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 const (
-	passed     = condition.Passed
-	failed     = condition.Failed
-	unmeasured = condition.NotMeasured
+	passed     = outcome.Passed
+	failed     = outcome.Failed
+	unmeasured = outcome.Inconclusive
 )
 
 // firstRelease has no totals: TLS, steps of 10 and 100, ended at 38 connections by max.ssl.connections=40.
@@ -118,7 +118,7 @@ func TestAssertionsPassOnlyOnWhatWasMeasured(t *testing.T) {
 	for _, c := range []struct {
 		assertion string
 		run       change
-		want      condition.Outcome
+		want      outcome.Outcome
 	}{
 		{"connected=38", nil, passed},
 		{"connected>=100", nil, failed},
@@ -202,7 +202,7 @@ func TestARampThatEndedEarlyPassesOnlyIfThatWasAsserted(t *testing.T) {
 	for name, c := range map[string]struct {
 		also string
 		run  change
-		want condition.Outcome
+		want outcome.Outcome
 	}{
 		"complete":                              {"rate>1", complete, passed},
 		"at an unexpected limit":                {"rate>1", nil, unmeasured},
@@ -230,7 +230,7 @@ func TestABaselineFailsOnARegressionAndNeverPassesUncompared(t *testing.T) {
 	for name, c := range map[string]struct {
 		run               change
 		tolerances, allow string
-		want              condition.Outcome
+		want              outcome.Outcome
 	}{
 		"the same":                     {nil, "0%", "", passed},
 		"better":                       {func(r *connbench.Result) { r.Steps[1].First.P99 /= 9; r.Steps[1].PerSecond *= 9 }, "0%", "", passed},
@@ -277,7 +277,7 @@ func TestABaselineWithOtherTLSParametersIsNotComparable(t *testing.T) {
 	usual := with("ecdsa-p256", "x25519", false, 38)
 	for name, c := range map[string]struct {
 		baseline, run change
-		want          condition.Outcome
+		want          outcome.Outcome
 		note          string
 	}{
 		"the same":                   {usual, with("ecdsa-p256", "x25519", false, 39), passed, ""},
@@ -349,7 +349,7 @@ func TestThePageShowsWhatDidNotPassBelowItsKeyFigures(t *testing.T) {
 }
 
 func TestABaselineDoesNotPassOnMemoryThatABrokerMayReuse(t *testing.T) {
-	for product, want := range map[string]condition.Outcome{"broker": passed, "": unmeasured} {
+	for product, want := range map[string]outcome.Outcome{"broker": passed, "": unmeasured} {
 		grown := func(bytes float64) *connbench.Result {
 			return run(t, func(r *connbench.Result) {
 				r.Target.Product, r.Steps[0].SettledBytes, r.Steps[1].SettledBytes = product, &bytes, &bytes

@@ -9,7 +9,7 @@ import (
 
 	"github.com/onsi/ginkgo/v2/reporters"
 
-	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -25,12 +25,12 @@ const (
 
 // Check is the outcome of one assertion, or of one figure against the baseline.
 type Check struct {
-	Run      string            `json:"run,omitempty"`
-	Kind     Kind              `json:"kind"`
-	Name     string            `json:"name"`
-	Outcome  condition.Outcome `json:"outcome"`
-	Observed string            `json:"observed,omitempty"`
-	Note     string            `json:"note,omitempty"` // the source of the value, or why there is none
+	Run      string          `json:"run,omitempty"`
+	Kind     Kind            `json:"kind"`
+	Name     string          `json:"name"`
+	Outcome  outcome.Outcome `json:"outcome"`
+	Observed string          `json:"observed,omitempty"`
+	Note     string          `json:"note,omitempty"` // the source of the value, or why there is none
 	// Value is set where it is exact. Assertions give times in seconds; Value and Baseline of a figure have the comparison's unit.
 	Value    *float64 `json:"value,omitempty"`
 	Baseline *float64 `json:"baseline,omitempty"`
@@ -38,7 +38,7 @@ type Check struct {
 }
 
 func notMeasured(kind Kind, name, reason string) Check {
-	return Check{Kind: kind, Name: name, Outcome: condition.NotMeasured, Note: reason}
+	return Check{Kind: kind, Name: name, Outcome: outcome.Inconclusive, Note: reason}
 }
 
 // Detail is what was observed, and the note.
@@ -51,10 +51,10 @@ func (c *Check) Detail() string {
 
 // Report is the outcome of all checks.
 type Report struct {
-	// Outcome is "failed" if any check failed, otherwise "not measured" if any check was not measured, and otherwise
+	// Outcome is "failed" if any check failed, otherwise "inconclusive" if any check was not measured, and otherwise
 	// "passed".
-	Outcome condition.Outcome `json:"outcome"`
-	Checks  []Check           `json:"checks"`
+	Outcome outcome.Outcome `json:"outcome"`
+	Checks  []Check         `json:"checks"`
 
 	seconds float64
 }
@@ -68,16 +68,16 @@ func (r *Report) Abort(cause error) {
 }
 
 func (r *Report) conclude() {
-	r.Outcome = condition.Passed
+	r.Outcome = outcome.Passed
 	if len(r.Checks) == 0 {
-		r.Outcome = condition.NotMeasured
+		r.Outcome = outcome.Inconclusive
 	}
 	for i := range r.Checks {
-		r.Outcome = condition.Worst(r.Outcome, r.Checks[i].Outcome)
+		r.Outcome = outcome.Worst(r.Outcome, r.Checks[i].Outcome)
 	}
 }
 
-func (r *Report) count(o condition.Outcome) int {
+func (r *Report) count(o outcome.Outcome) int {
 	n := 0
 	for i := range r.Checks {
 		if r.Checks[i].Outcome == o {
@@ -89,14 +89,14 @@ func (r *Report) count(o condition.Outcome) int {
 
 // Summary counts the checks by outcome.
 func (r *Report) Summary() string {
-	return fmt.Sprintf("%d passed, %d failed, %d not measured", r.count(condition.Passed), r.count(condition.Failed), r.count(condition.NotMeasured))
+	return fmt.Sprintf("%d passed, %d failed, %d not measured", r.count(outcome.Passed), r.count(outcome.Failed), r.count(outcome.Inconclusive))
 }
 
 // JUnit is the checks as JUnit XML. A check that was not measured is an error, because CI systems count a skipped test as success.
 func (r *Report) JUnit() ([]byte, error) {
 	suite := reporters.JUnitTestSuite{
 		Name: "brokerlab bench connections", Tests: len(r.Checks), Time: r.seconds, Timestamp: time.Now().Format("2006-01-02T15:04:05"),
-		Failures: r.count(condition.Failed), Errors: r.count(condition.NotMeasured),
+		Failures: r.count(outcome.Failed), Errors: r.count(outcome.Inconclusive),
 	}
 	for i := range r.Checks {
 		c := &r.Checks[i]
@@ -105,11 +105,11 @@ func (r *Report) JUnit() ([]byte, error) {
 			Name: report.Clean(c.Name), Classname: report.Clean(strings.TrimPrefix(c.Run+"."+string(c.Kind), ".")), Status: string(c.Outcome),
 		}
 		switch c.Outcome {
-		case condition.Passed:
+		case outcome.Passed:
 			test.SystemOut = detail
-		case condition.Failed:
+		case outcome.Failed:
 			test.Failure = &reporters.JUnitFailure{Type: string(c.Outcome), Message: "observed " + detail, Description: "expected " + test.Name}
-		case condition.NotMeasured, condition.NoEvidence:
+		default:
 			test.Error = &reporters.JUnitError{Type: string(c.Outcome), Message: "not measured: " + detail}
 		}
 		suite.TestCases = append(suite.TestCases, test)
@@ -126,7 +126,7 @@ func (r *Report) JUnit() ([]byte, error) {
 // AddTo makes the outcome the verdict of p, with the checks that did not pass below it. The others are collapsed at its end.
 func (r *Report) AddTo(p *report.Page) {
 	p.Title += " (checks " + string(r.Outcome) + ")"
-	states := map[condition.Outcome]report.State{condition.Passed: report.Passed, condition.Failed: report.Failed, condition.NotMeasured: report.Skipped}
+	states := map[outcome.Outcome]report.State{outcome.Passed: report.Passed, outcome.Failed: report.Failed, outcome.Inconclusive: report.Skipped}
 	verdict := &report.Verdict{State: states[r.Outcome], Text: "Checks: " + r.Summary() + "."}
 	if ramp := p.Verdict; ramp != nil {
 		if verdict.Details = ramp.Details; len(ramp.Details) == 0 {
@@ -134,19 +134,19 @@ func (r *Report) AddTo(p *report.Page) {
 		}
 	}
 	p.Verdict = verdict
-	if unmet := slices.Concat(r.table(condition.Failed, report.Failed), r.table(condition.NotMeasured, report.Skipped)); unmet != nil {
+	if unmet := slices.Concat(r.table(outcome.Failed, report.Failed), r.table(outcome.Inconclusive, report.Skipped)); unmet != nil {
 		p.Sections = slices.Insert(p.Sections, 0, report.Section{Name: "Checks that did not pass", Tables: unmet})
 	}
-	if passed := r.table(condition.Passed, report.Passed); passed != nil {
+	if passed := r.table(outcome.Passed, report.Passed); passed != nil {
 		p.Sections = append(p.Sections, report.Section{Name: "Checks that passed", Collapsed: true, Tables: passed})
 	}
 }
 
 // table lists the checks with an outcome in the colour of a state. It is nil if there are none.
-func (r *Report) table(outcome condition.Outcome, colour report.State) []report.Table {
-	t := report.Table{Name: string(outcome), Columns: []string{"run", "expected", "observed (source)"}}
+func (r *Report) table(o outcome.Outcome, colour report.State) []report.Table {
+	t := report.Table{Name: string(o), Columns: []string{"run", "expected", "observed (source)"}}
 	for i := range r.Checks {
-		if c := &r.Checks[i]; c.Outcome == outcome {
+		if c := &r.Checks[i]; c.Outcome == o {
 			t.Rows, t.States = append(t.Rows, []string{c.Run, c.Name, c.Detail()}), append(t.States, colour)
 		}
 	}

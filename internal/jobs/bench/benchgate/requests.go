@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
@@ -29,14 +30,14 @@ func checkRequests(r *connbench.Result) []Check {
 		case onlyLate && shortage != "":
 			return []Check{notMeasured(Completion, name, step+q.String()+"; "+shortage)}
 		case q.Failed():
-			return []Check{{Kind: Completion, Name: name, Outcome: condition.Failed, Note: step + q.String()}}
+			return []Check{{Kind: Completion, Name: name, Outcome: outcome.Failed, Note: step + q.String()}}
 		case q != nil && q.Behind:
 			return []Check{notMeasured(Completion, name, step+q.String()+". Use a longer --every")}
 		default:
 			return []Check{notMeasured(Completion, name, step+"no response to a request was recorded")}
 		}
 	}
-	return []Check{{Kind: Completion, Name: name, Outcome: condition.Passed, Observed: fmt.Sprintf("%d responses without an error", responses)}}
+	return []Check{{Kind: Completion, Name: name, Outcome: outcome.Passed, Observed: fmt.Sprintf("%d responses without an error", responses)}}
 }
 
 // requestLatency is a percentile of the step in which it is highest.
@@ -66,7 +67,7 @@ func requestLatency(r *connbench.Result, percent int) condition.Observation {
 // unservedReason is why the active clients of r do not count as served, or "".
 func unservedReason(r *connbench.Result) string {
 	checks := checkRequests(r)
-	if len(checks) == 0 || checks[0].Outcome == condition.Passed {
+	if len(checks) == 0 || checks[0].Outcome == outcome.Passed {
 		return ""
 	}
 	return "its active clients were not served: " + checks[0].Note

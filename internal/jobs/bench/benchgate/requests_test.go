@@ -3,7 +3,7 @@ package benchgate
 import (
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -18,7 +18,7 @@ func tenClients() *connbench.Result {
 	}
 }
 
-func outcomeOf(t *testing.T, r *connbench.Result, assertion string) condition.Outcome {
+func outcomeOf(t *testing.T, r *connbench.Result, assertion string) outcome.Outcome {
 	t.Helper()
 	g, err := New(&Options{Assertions: []string{assertion}})
 	if err != nil {
@@ -32,17 +32,17 @@ func TestActiveClientsMustBeServedWhateverIsAsserted(t *testing.T) {
 	for _, c := range []struct {
 		requests  *connbench.Requests
 		assertion string
-		want      condition.Outcome
+		want      outcome.Outcome
 	}{
-		{&connbench.Requests{Responses: 10}, "connected=10", condition.Passed},
-		{&connbench.Requests{Responses: 10, Errors: 1}, "connected=10", condition.Failed},
-		{&connbench.Requests{Responses: 10, Dropped: 1}, "connected>5", condition.Failed},
-		{&connbench.Requests{Responses: 10, Stalled: 1}, "connected>5", condition.Failed},
-		{&connbench.Requests{Responses: 10, Behind: true}, "connected=10", condition.NotMeasured},
-		{&connbench.Requests{}, "connected=10", condition.NotMeasured},
-		{nil, "connected=10", condition.NotMeasured},
-		{&connbench.Requests{Responses: 10, Latency: fast}, "request.p99<2ms", condition.Passed},
-		{&connbench.Requests{Responses: 10, Latency: fast}, "request.p99<1ms", condition.Failed},
+		{&connbench.Requests{Responses: 10}, "connected=10", outcome.Passed},
+		{&connbench.Requests{Responses: 10, Errors: 1}, "connected=10", outcome.Failed},
+		{&connbench.Requests{Responses: 10, Dropped: 1}, "connected>5", outcome.Failed},
+		{&connbench.Requests{Responses: 10, Stalled: 1}, "connected>5", outcome.Failed},
+		{&connbench.Requests{Responses: 10, Behind: true}, "connected=10", outcome.Inconclusive},
+		{&connbench.Requests{}, "connected=10", outcome.Inconclusive},
+		{nil, "connected=10", outcome.Inconclusive},
+		{&connbench.Requests{Responses: 10, Latency: fast}, "request.p99<2ms", outcome.Passed},
+		{&connbench.Requests{Responses: 10, Latency: fast}, "request.p99<1ms", outcome.Failed},
 	} {
 		r := tenClients()
 		r.Load.Behaviour = "metadata"

@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
@@ -24,7 +24,7 @@ func TestABaselineIsComparableUnlessItsHeapOrLoadIsKnownToDiffer(t *testing.T) {
 	for name, c := range map[string]struct {
 		baseline, run change
 		allowed       []string
-		want          condition.Outcome
+		want          outcome.Outcome
 	}{
 		"the same":                   {usual, usual, nil, passed},
 		"an earlier release":         {nil, usual, nil, passed},

@@ -3,7 +3,7 @@ package benchgate
 import (
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
@@ -44,7 +44,7 @@ func TestAShortageOfCPUTimeLeavesOnlyLateResultsUndecided(t *testing.T) {
 	for _, c := range []struct {
 		assertion     string
 		run, shortage change
-		without, with condition.Outcome
+		without, with outcome.Outcome
 	}{
 		{"response.p99<1us", complete, shortOfCPU, failed, unmeasured},
 		{"response.p99<1h", complete, shortOfCPU, passed, passed},
@@ -93,7 +93,7 @@ func TestAShortageOfCPUTimeNeverHelpsARunToPassItsBaseline(t *testing.T) {
 	moreCPU := func(r *connbench.Result) { r.Steps[1].CPU.TargetMicros *= 10 }
 	for name, c := range map[string]struct {
 		baseline, run []change
-		want          condition.Outcome
+		want          outcome.Outcome
 	}{
 		"as fast despite a shortage":       {nil, []change{shortOfCPU}, passed},
 		"slower":                           {nil, []change{slower}, failed},
@@ -126,7 +126,7 @@ func fewer(r *connbench.Result) {
 func TestLateRequestsInAShortageOfCPUTimeAreNotMeasured(t *testing.T) {
 	for _, c := range []struct {
 		requests connbench.Requests
-		want     condition.Outcome
+		want     outcome.Outcome
 	}{
 		{connbench.Requests{Responses: 9, Stalled: 1}, unmeasured},
 		{connbench.Requests{Responses: 9, Stalled: 1, Errors: 1}, failed},

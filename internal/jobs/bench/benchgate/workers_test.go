@@ -3,7 +3,7 @@ package benchgate
 import (
 	"testing"
 
-	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
@@ -12,7 +12,7 @@ func TestARunThatAWorkerEndedNeitherPassesNorFails(t *testing.T) {
 		r := tenClients()
 		r.Verdict.Kind = kind
 		for _, assertion := range []string{"connected=10", "connected=20"} {
-			if got := outcomeOf(t, r, assertion); got != condition.NotMeasured {
+			if got := outcomeOf(t, r, assertion); got != outcome.Inconclusive {
 				t.Errorf("%s after %q: %s", assertion, kind, got)
 			}
 		}
@@ -22,12 +22,12 @@ func TestARunThatAWorkerEndedNeitherPassesNorFails(t *testing.T) {
 func TestSaturatedWorkerInvalidatesTimesButNotCounts(t *testing.T) {
 	r := tenClients()
 	r.Steps[0].Workers = []connbench.WorkerLoad{{Name: "north"}}
-	if got := outcomeOf(t, r, "rate>1/s"); got != condition.Passed {
+	if got := outcomeOf(t, r, "rate>1/s"); got != outcome.Passed {
 		t.Errorf("the rate with a worker at ease: %s", got)
 	}
 	r.Steps[0].Workers[0].Saturated = "it used all CPUs"
-	for assertion, want := range map[string]condition.Outcome{
-		"rate>1/s": condition.NotMeasured, "rate>100/s": condition.NotMeasured, "connected=10": condition.Passed,
+	for assertion, want := range map[string]outcome.Outcome{
+		"rate>1/s": outcome.Inconclusive, "rate>100/s": outcome.Inconclusive, "connected=10": outcome.Passed,
 	} {
 		if got := outcomeOf(t, r, assertion); got != want {
 			t.Errorf("%s: %s, want %s", assertion, got, want)

@@ -50,7 +50,7 @@ func (q *evaluation) openIfInFlight(r CheckResult) CheckResult {
 			sum.extra += w.extra
 		}
 	}
-	if sum.clients == 0 || q.Check.Check(q.widened(sum)).Outcome != condition.NotMeasured {
+	if sum.clients == 0 || !q.Check.Check(q.widened(sum)).IsUnmeasured() {
 		return r
 	}
 	r.Awaits = q.groups.describeFlights(func(g *Group) int { return clients[g] })

@@ -10,21 +10,6 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Outcome is how a scenario, a step or a condition ended.
-type Outcome string
-
-// The outcomes of a condition, a step or a scenario.
-const (
-	Passed       Outcome = "passed"
-	Failed       Outcome = "failed"
-	Inconclusive Outcome = "inconclusive" // it could not run, or could not be measured
-)
-
-// Mark is the outcome as one character.
-func (o Outcome) Mark() string {
-	return map[Outcome]string{Passed: "✓", Failed: "✗", Inconclusive: "?"}[o]
-}
-
 // SettleTime is how long a step waits for what is under way: a request that decides a latency, or a stopped broker's FIN.
 const SettleTime = 2 * time.Second
 
@@ -90,7 +75,7 @@ func Judge(kind string, c *topology.Check, o condition.Observation) CheckResult 
 		r.Outcome = Failed
 	case checked.Outcome == condition.Passed:
 		r.Outcome = Passed
-	case checked.Outcome == condition.NoEvidence:
+	case checked.NoEvidence:
 		r.NoEvidence, r.Note = true, "no evidence: "+r.Note
 	case checked.Gap != nil:
 		r.Wait = checked.Gap.Wait
