@@ -52,6 +52,12 @@ func startWatchedRun(t *testing.T, args ...string) *watchedRun {
 // page returns the page's text without its tags, or "" if it is not served.
 func (r *watchedRun) page(t *testing.T) string {
 	t.Helper()
+	return strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(r.html(t), " ")), " ")
+}
+
+// html returns the page, or "" if it is not served.
+func (r *watchedRun) html(t *testing.T) string {
+	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, r.url, http.NoBody)
 	harness.Must(t, err)
 	resp, err := http.DefaultClient.Do(req)
@@ -60,7 +66,7 @@ func (r *watchedRun) page(t *testing.T) string {
 	}
 	defer resp.Body.Close()
 	html, _ := io.ReadAll(resp.Body) // the server may end meanwhile
-	return strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(string(html), " ")), " ")
+	return string(html)
 }
 
 func (r *watchedRun) shows(t *testing.T, texts ...string) {
@@ -117,7 +123,7 @@ func TestThePageFollowsAScenarioWithoutConnectingToItsBroker(t *testing.T) {
 	}
 	harness.WriteFile(t, dir, "seen", "")
 	r.shows(t, "✗ 5. ", "Scenario test (")
-	r.ends(t, "a scenario failed", 1)
+	r.ends(t, "failed", 1)
 	var result harness.ScenarioRun
 	harness.Must(t, json.Unmarshal([]byte(r.stdout.String()), &result))
 	if got := result.Scenarios[0].Message; !strings.Contains(got, "assert connected: expected = 7, observed 6") {

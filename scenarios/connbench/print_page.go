@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -23,7 +24,7 @@ func Page(runs []Named) *report.Page {
 	r := runs[0].Result
 	target := cmp.Or(productTitle(r.Target.Product), strings.Join(r.Target.Servers, ", "))
 	p := &report.Page{Title: "Connections: " + target, Lead: r.lead(), Sections: r.sections()}
-	p.Verdict = &report.Verdict{State: r.Verdict.state(), Text: r.Verdict.Text}
+	p.Header = &report.Header{Tone: r.Verdict.tone(), Text: r.Verdict.Text}
 	p.Sections[0].Headlines = headlines(runs)
 	p.Sections[0].Warnings = distortions(runs)
 	return p
@@ -37,16 +38,16 @@ func productTitle(name string) string {
 	return cmp.Or(map[string]string{"broker": "brokerlab", "kafka": "Apache Kafka"}[name], name)
 }
 
-// state returns the colour of a verdict: none if the run found what it looked for, that of a failure if the target
-// failed, and that of a skipped test otherwise.
-func (v *Verdict) state() report.State {
+// tone returns the colour of a verdict: none if the run found what it looked for, that of a failure if the target
+// failed, and that of an inconclusive run otherwise.
+func (v *Verdict) tone() outcome.Outcome {
 	switch v.Kind {
 	case EndMax, EndLimit, EndLatency:
 		return ""
 	case EndGone, EndMemory, EndFiles, EndRequests:
-		return report.Failed
+		return outcome.Failed
 	default:
-		return report.Skipped
+		return outcome.Inconclusive
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -14,7 +15,7 @@ func comparisonPage(runs []Named) *report.Page {
 	for _, r := range runs {
 		titles = append(titles, productTitle(r.Name))
 	}
-	p := &report.Page{Title: "Connections: " + strings.Join(titles, " vs. "), Verdict: combinedVerdict(runs)}
+	p := &report.Page{Title: "Connections: " + strings.Join(titles, " vs. "), Header: combinedHeader(runs)}
 	p.Sections = []report.Section{overviewSection(runs, c), sideBySideSection(runs, c)}
 	p.Sections = append(p.Sections, memorySections(runs)...)
 	for _, r := range runs {
@@ -29,16 +30,16 @@ func comparisonPage(runs []Named) *report.Page {
 	return p
 }
 
-// combinedVerdict lists the verdicts of the runs, in the colour of the worst.
-func combinedVerdict(runs []Named) *report.Verdict {
-	verdict := &report.Verdict{Text: "How each run ended"}
+// combinedHeader lists the verdicts of the runs, in the colour of the worst.
+func combinedHeader(runs []Named) *report.Header {
+	header := &report.Header{Text: "How each run ended"}
 	for _, r := range runs {
-		verdict.Details = append(verdict.Details, r.Name+": "+r.Result.Verdict.Text)
-		if verdict.State != report.Failed {
-			verdict.State = cmp.Or(r.Result.Verdict.state(), verdict.State)
+		header.Details = append(header.Details, r.Name+": "+r.Result.Verdict.Text)
+		if header.Tone != outcome.Failed {
+			header.Tone = cmp.Or(r.Result.Verdict.tone(), header.Tone)
 		}
 	}
-	return verdict
+	return header
 }
 
 // overviewSection returns the key figures, the settings that differ, and the charts of connections over time.

@@ -13,6 +13,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/dev/browsertest"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -68,7 +69,7 @@ func checkLinks(t *testing.T, b *browsertest.Browser, width int64) {
 	failed.Timelines = passed.Timelines
 	failed.Rerun = "brokerlab run again"
 	for range 40 { // so many that the suite is collapsed
-		r.Specs = append(r.Specs, report.Spec{Suite: "listing", Name: "passes", State: report.Passed})
+		r.Specs = append(r.Specs, report.Spec{Suite: "listing", Name: "passes", Outcome: outcome.Passed})
 	}
 	b.Open(savePage(t, r), width)
 	b.CheckFits("report")
@@ -126,7 +127,7 @@ func checkTimeline(t *testing.T, b *browsertest.Browser, width int64) {
 	b.Open(savePage(t, &report.Page{Sections: []report.Section{{Chart: &report.Timeline{
 		Series: []report.Series{{Name: "clients", Points: points}, {Name: "broker", Points: points}, {Name: "kernel", Points: points}},
 		Limits: []report.Limit{{Name: "max.connections", Value: 80, Until: 4 * time.Second}, {Name: "max.connections", Value: 40, From: 4 * time.Second}},
-		Steps:  []report.Step{{Number: 1, Name: "connect"}, {Number: 2, Name: "lower", At: 4 * time.Second, Until: 6 * time.Second, Failed: true}},
+		Steps:  []report.Step{{Number: 1, Name: "connect"}, {Number: 2, Name: "lower", At: 4 * time.Second, Until: 6 * time.Second, Outcome: outcome.Failed}},
 	}}}}), width)
 	b.CheckFits("timeline")
 	g.Expect(eval[[]string](b, `all('text.time').map(e => e.textContent)`)).To(Equal([]string{"0 s", "2 s", "4 s", "6 s", "8 s"}))

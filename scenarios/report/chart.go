@@ -52,22 +52,6 @@ type marker struct {
 	Crowded  bool // omit this step's failure symbol, because an earlier one is too close
 }
 
-// Class returns the CSS class of a failed or inconclusive step.
-func (m marker) Class() State {
-	if m.Inconclusive {
-		return Skipped
-	}
-	return Failed
-}
-
-// Mark returns the symbol of a failed or inconclusive step.
-func (m marker) Mark() string {
-	if m.Inconclusive {
-		return "?"
-	}
-	return "✗"
-}
-
 // Chart renders t and its legend as HTML, for a page that uses [Style]. The result needs no script, and is empty if
 // there is nothing to draw.
 func (t Timeline) Chart() (template.HTML, error) {
@@ -159,7 +143,7 @@ func (c *chart) draw() (template.HTML, error) {
 	for _, s := range c.Steps {
 		m := marker{Step: s, X: c.x(s.At), Width: c.x(s.Until - s.At)}
 		m.Crowded = slices.ContainsFunc(c.Markers, func(earlier marker) bool {
-			return earlier.Failed && !earlier.Crowded && math.Abs(earlier.X-m.X) < wideBadge
+			return earlier.Outcome.IsProblem() && !earlier.Crowded && math.Abs(earlier.X-m.X) < wideBadge
 		})
 		c.Markers = append(c.Markers, m)
 	}
@@ -251,7 +235,7 @@ func (c *chart) badges(minDistance float64) []label {
 	firstNumber := 0
 	for _, m := range c.Markers {
 		switch n := len(labels); {
-		case m.Failed: // gets no label
+		case m.Outcome.IsProblem(): // gets no label
 		case n > 0 && m.X-labels[n-1].At < minDistance:
 			labels[n-1].Text = fmt.Sprintf("%d–%d", firstNumber, m.Number)
 		default:

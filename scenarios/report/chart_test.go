@@ -7,6 +7,8 @@ import (
 	"time"
 
 	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 )
 
 // withValues returns s with the values appended as points, one second apart. A negative value becomes an unknown point.
@@ -123,7 +125,7 @@ func TestTheHeadingNamesWhatRanAndTheTarget(t *testing.T) {
 	} {
 		r := Report{Title: "brokerlab", Target: "Apache Kafka 4.4.0"}
 		for _, name := range suites {
-			r.Specs = append(r.Specs, Spec{Suite: name, Name: "storm (storm.yaml)", State: Passed, Timelines: moving})
+			r.Specs = append(r.Specs, Spec{Suite: name, Name: "storm (storm.yaml)", Outcome: outcome.Passed, Timelines: moving})
 		}
 		o := r.overview()
 		g.Expect(o.Heading()).To(Equal(want + " on Apache Kafka 4.4.0"))

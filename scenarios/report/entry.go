@@ -3,6 +3,8 @@ package report
 import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/onsi/ginkgo/v2"
+
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 )
 
 // Figure is one number that a spec measured.
@@ -90,13 +92,13 @@ func roundNumbers() (next func() int64) {
 // Check is one condition of a spec, with the value that was observed. A Check without a Name stands for a step that has
 // no conditions.
 type Check struct {
-	Step     string `json:"step,omitempty"`
-	Name     string `json:"name,omitempty"`
-	Expected string `json:"expected,omitempty"`
-	Observed string `json:"observed,omitempty"` // "" if nothing was measured
-	Source   string `json:"source,omitempty"`   // where the value comes from, or why there is none
-	State    State  `json:"state"`              // [Skipped] if the check did not run or could not be decided
-	Change   string `json:"change,omitempty"`   // what the step changed
+	Step     string          `json:"step,omitempty"`
+	Name     string          `json:"name,omitempty"`
+	Expected string          `json:"expected,omitempty"`
+	Observed string          `json:"observed,omitempty"` // "" if nothing was measured
+	Source   string          `json:"source,omitempty"`   // where the value comes from, or why there is none
+	Outcome  outcome.Outcome `json:"state"`
+	Change   string          `json:"change,omitempty"` // what the step changed
 }
 
 // Causes holds the sentences that explain why a spec failed, the likeliest first. The page begins with them.
@@ -107,17 +109,17 @@ type Checks []Check
 
 // Table is a named table of text.
 type Table struct {
-	Name     string     `json:"name"`
-	Columns  []string   `json:"columns"`
-	Rows     [][]string `json:"rows"`
-	States   []State    `json:"-"` // selects each row's colour in HTML; may be shorter than Rows
-	OnlyJSON bool       `json:"-"` // omit the table from report.html, which shows its data in another form
+	Name     string            `json:"name"`
+	Columns  []string          `json:"columns"`
+	Rows     [][]string        `json:"rows"`
+	Outcomes []outcome.Outcome `json:"-"` // selects each row's colour in HTML; may be shorter than Rows
+	OnlyJSON bool              `json:"-"` // omit the table from report.html, which shows its data in another form
 }
 
-// StateOf returns the state of a row, or "" if it has none.
-func (t Table) StateOf(row int) State {
-	if row < len(t.States) {
-		return t.States[row]
+// OutcomeOf returns the outcome of a row, or "" if it has none.
+func (t Table) OutcomeOf(row int) outcome.Outcome {
+	if row < len(t.Outcomes) {
+		return t.Outcomes[row]
 	}
 	return ""
 }
@@ -132,7 +134,7 @@ type Evidence struct {
 // was too small. If a spec attaches several, the first is used.
 type Diagnosis struct {
 	Message      string // replaces the failure's message
-	Inconclusive bool   // see [Spec.Inconclusive]
+	Inconclusive bool   // the spec could not run or could not be measured
 }
 
 // Lack is the kind of prerequisite whose absence made a spec skip.

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/onsi/ginkgo/v2/types"
+
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 )
 
 func TestEntriesOfOtherProcessesKeepTheirTypesAndFields(t *testing.T) {
@@ -15,7 +17,7 @@ func TestEntriesOfOtherProcessesKeepTheirTypesAndFields(t *testing.T) {
 		Figure{Name: "rate", Value: math.Inf(1)},
 		Latency{Name: "connect", Buckets: []Bar{{1, 2}}},
 		Timeline{Name: "connections", Series: series, Groups: series, Lead: true},
-		Table{Name: "rows", Rows: [][]string{{"a"}}, States: []State{Failed}},
+		Table{Name: "rows", Rows: [][]string{{"a"}}, Outcomes: []outcome.Outcome{outcome.Failed}},
 		Checks{{Name: "connected"}},
 		Causes{"limit"},
 		Notes{"note"},

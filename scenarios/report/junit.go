@@ -12,6 +12,8 @@ import (
 
 	"github.com/onsi/ginkgo/v2/reporters"
 	"github.com/onsi/ginkgo/v2/types"
+
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 )
 
 // junitOfSpecs returns a JUnit report with a test case for each selected spec, and the spec's suite as the class name.
@@ -41,17 +43,23 @@ func (r *Report) junitOfSpecs(dir string) (*reporters.JUnitTestSuites, error) {
 }
 
 // writeJUnit writes junit.xml into dir. It lists the cases of [Report.SetCases] if there are any, and otherwise the
-// specs. The target and the scale become properties of the suite.
+// specs, and then what is wrong with the run as a whole. The target and the scale become properties of the suite.
 func (r *Report) writeJUnit(dir string) error {
 	suites, err := r.junitOfSpecs(dir)
 	if err != nil {
 		return fmt.Errorf("write %s: %w", JUnitFile, err)
 	}
-	if cases := r.cases(); len(cases) > 0 {
-		replaceCases(suites, cases)
+	suite := &suites.TestSuites[0]
+	if len(r.cases) > 0 {
+		suite.TestCases = testCases(r.cases)
 	}
-	adaptNames(suites.TestSuites[0].TestCases)
-	properties := &suites.TestSuites[0].Properties.Properties
+	suite.TestCases = append(suite.TestCases, testCases(r.problemCases())...)
+	if !r.Succeeded && !slices.ContainsFunc(suite.TestCases, isRed) {
+		suite.TestCases = append(suite.TestCases, r.verdictCase().testCase())
+	}
+	countCases(suites)
+	adaptNames(suite.TestCases)
+	properties := &suite.Properties.Properties
 	if r.Target != "" {
 		*properties = append(*properties, reporters.JUnitProperty{Name: "Target", Value: r.Target})
 	}
@@ -86,13 +94,10 @@ func adaptNames(cases []reporters.JUnitTestCase) {
 // annotateTestCase adds to a spec's JUnit test case the details that Ginkgo does not know: the diagnosis, notes,
 // unchecked parts and the command to run it again.
 func (s *Spec) annotateTestCase(testCase *reporters.JUnitTestCase) {
-	if s.Inconclusive && testCase.Error != nil {
-		testCase.Error.Message = s.Message
-	}
 	if testCase.Failure != nil {
 		testCase.Failure.Message = s.Message
-		if s.Inconclusive {
-			testCase.Failure.Type = "inconclusive"
+		if s.Outcome == outcome.Inconclusive {
+			testCase.Failure.Type = string(s.Outcome)
 			testCase.Failure.Description = s.Message
 		}
 	}

@@ -1,81 +1,90 @@
 package report
 
 import (
-	"slices"
-
 	"github.com/onsi/ginkgo/v2/reporters"
-	"github.com/onsi/ginkgo/v2/types"
+
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 )
 
 // Case is a test case of junit.xml that is not a whole spec, such as a step.
 type Case struct {
-	Class, Name  string
-	State        State
-	Inconclusive bool // the failed case could not run or could not be measured
-	Interrupted  bool // report the failed case as a JUnit error
-	Seconds      float64
-	Message      string // why it failed or was skipped
-	Output       string
+	Class, Name string
+	Outcome     outcome.Outcome
+	Interrupted bool // report a failed or inconclusive case as a JUnit error
+	Seconds     float64
+	Message     string // why it did not pass
+	Output      string
 }
+
+// runCase is the name of the cases that stand for the run as a whole.
+const runCase = "run"
 
 // SetCases makes junit.xml list these cases instead of the specs, unless cases is empty. The other files do not change.
-// The cases are stored in an extra entry of Ginkgo's report, where [Report.cases] finds them.
-func (r *Report) SetCases(cases []Case) {
-	entries := types.ReportEntries{{Value: types.WrapEntryValue(cases)}}
-	r.ginkgo.SpecReports = append(slices.Clip(r.ginkgo.SpecReports), types.SpecReport{
-		LeafNodeType: types.NodeTypeReportAfterSuite, ReportEntries: entries,
-	})
-}
+func (r *Report) SetCases(cases []Case) { r.cases = cases }
 
-// cases returns the argument of the last call of [Report.SetCases].
-func (r *Report) cases() (cases []Case) {
-	for i := range r.ginkgo.SpecReports {
-		entries := r.ginkgo.SpecReports[i].ReportEntries
-		for k := range entries {
-			if stored, ok := entries[k].GetRawValue().([]Case); ok {
-				cases = stored
-			}
-		}
+// problemCases returns a failed case for each fault outside the specs.
+func (r *Report) problemCases() []Case {
+	var cases []Case
+	for _, fault := range r.faults() {
+		cases = append(cases, Case{Class: r.Title, Name: runCase, Outcome: outcome.Failed, Message: fault})
 	}
 	return cases
 }
 
-// replaceCases replaces the test cases of the only suite, and recomputes the totals.
-func replaceCases(suites *reporters.JUnitTestSuites, cases []Case) {
-	ginkgoSuite := &suites.TestSuites[0]
-	suite := reporters.JUnitTestSuite{
-		Name: ginkgoSuite.Name, Package: ginkgoSuite.Package, Time: ginkgoSuite.Time, Timestamp: ginkgoSuite.Timestamp,
-		Properties: ginkgoSuite.Properties,
-		Tests:      len(cases),
+// verdictCase returns the case for a run that did not succeed, although none of its cases has failed. It is never
+// skipped, because CI systems count a skipped test as a success.
+func (r *Report) verdictCase() Case {
+	return Case{
+		Class: r.Title, Name: runCase, Outcome: outcome.Worst(outcome.Inconclusive, r.Outcome),
+		Interrupted: r.isInterrupted(), Message: r.Reason,
 	}
-	for _, c := range cases {
-		testCase := reporters.JUnitTestCase{
-			Classname: Clean(c.Class),
-			Name:      Clean(c.Name),
-			Status:    string(c.State),
-			Time:      c.Seconds,
-			SystemOut: Clean(c.Output),
-		}
-		message := Clean(c.Message)
-		switch {
-		case c.State == Passed:
-		case c.State == Skipped:
-			testCase.Skipped = &reporters.JUnitSkipped{Message: message}
-			suite.Skipped++
-		case c.Interrupted:
-			testCase.Status = "interrupted"
-			testCase.Error = &reporters.JUnitError{Type: testCase.Status, Message: message, Description: message}
-			suite.Errors++
-		default:
-			testCase.Failure = &reporters.JUnitFailure{Type: "failed", Message: message, Description: message}
-			if c.Inconclusive {
-				testCase.Failure.Type = "inconclusive"
-			}
+}
+
+func testCases(cases []Case) []reporters.JUnitTestCase {
+	all := make([]reporters.JUnitTestCase, len(cases))
+	for i, c := range cases {
+		all[i] = c.testCase()
+	}
+	return all
+}
+
+func (c Case) testCase() reporters.JUnitTestCase {
+	testCase := reporters.JUnitTestCase{
+		Classname: Clean(c.Class), Name: Clean(c.Name), Status: string(c.Outcome), Time: c.Seconds, SystemOut: Clean(c.Output),
+	}
+	message := Clean(c.Message)
+	switch {
+	case c.Outcome == outcome.Passed:
+	case c.Outcome == outcome.Skipped:
+		testCase.Skipped = &reporters.JUnitSkipped{Message: message}
+	case c.Interrupted:
+		testCase.Status = "interrupted"
+		testCase.Error = &reporters.JUnitError{Type: testCase.Status, Message: message, Description: message}
+	default:
+		testCase.Status = string(outcome.Failed)
+		testCase.Failure = &reporters.JUnitFailure{Type: string(c.Outcome), Message: message, Description: message}
+	}
+	return testCase
+}
+
+// isRed reports whether a CI system shows the case as a problem.
+func isRed(c reporters.JUnitTestCase) bool { return c.Failure != nil || c.Error != nil }
+
+// countCases computes the totals of the only suite from its test cases.
+func countCases(suites *reporters.JUnitTestSuites) {
+	suite := &suites.TestSuites[0]
+	suite.Tests = len(suite.TestCases)
+	suite.Disabled, suite.Skipped, suite.Errors, suite.Failures = 0, 0, 0, 0
+	for i := range suite.TestCases {
+		switch c := &suite.TestCases[i]; {
+		case c.Failure != nil:
 			suite.Failures++
+		case c.Error != nil:
+			suite.Errors++
+		case c.Skipped != nil:
+			suite.Skipped++
 		}
-		suite.TestCases = append(suite.TestCases, testCase)
 	}
-	suites.TestSuites[0] = suite
 	suites.Tests = suite.Tests
 	suites.Disabled = suite.Skipped
 	suites.Errors = suite.Errors

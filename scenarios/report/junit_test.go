@@ -16,7 +16,7 @@ import (
 func TestJUnitCasesAreDistinctAndTheirClassHasNoDot(t *testing.T) {
 	g := NewWithT(t)
 	dir := t.TempDir()
-	r := report.New("run", types.Report{})
+	r := report.New("run", types.Report{SpecReports: types.SpecReports{node(types.NodeTypeIt, types.SpecStatePassed)}})
 	r.SetCases([]report.Case{
 		{Class: "a.yaml", Name: "1. read"},
 		{Class: "a.yaml", Name: "1. read #2"},

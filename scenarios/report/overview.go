@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 )
 
 const (
@@ -28,7 +30,7 @@ const (
 // overview is a report in the form that report.gohtml reads.
 type overview struct {
 	*Report
-	Verdict  Verdict
+	Header   *Header
 	Counts   resultCounts
 	Failures []*specRow // at most failuresShown
 	Gaps     []*coverageGap
@@ -64,12 +66,12 @@ type resultCounts struct {
 
 // count adds a spec's result and duration to c.
 func (c *resultCounts) count(s *Spec) {
-	c.add(s.State)
+	c.add(s.Outcome)
 	c.Seconds += s.Seconds
-	if s.State == Passed && len(s.Unchecked) > 0 {
+	if s.Outcome == outcome.Passed && len(s.Unchecked) > 0 {
 		c.Partial++
 	}
-	if s.Inconclusive {
+	if s.Outcome == outcome.Inconclusive {
 		c.Failed-- // add has counted the spec as failed
 		c.Inconclusive++
 	}
@@ -86,7 +88,7 @@ type coverageGap struct {
 // overview builds the data of report.gohtml. It groups the specs by suite, and selects the failures, the coverage gaps
 // and the chart that are shown at the top.
 func (r *Report) overview() *overview {
-	o := &overview{Report: r, Verdict: r.verdict()}
+	o := &overview{Report: r, Header: HeaderOf(r.Verdict)}
 	rows := make([]*specRow, len(r.Specs))
 	suites := map[string]*suiteView{}
 	for i := range r.Specs {
@@ -100,7 +102,7 @@ func (r *Report) overview() *overview {
 		suites[row.Suite].Rows = append(suites[row.Suite].Rows, row)
 		suites[row.Suite].Counts.count(row.Spec)
 		o.Counts.count(row.Spec)
-		if row.State == Failed && len(o.Failures) < failuresShown {
+		if row.Outcome.IsProblem() && len(o.Failures) < failuresShown {
 			o.Failures = append(o.Failures, row)
 		}
 	}
@@ -116,7 +118,7 @@ func (r *Report) overview() *overview {
 func newSpecRow(s *Spec, index int) *specRow {
 	r := &specRow{Spec: s, ID: fmt.Sprintf("spec-%d", index)}
 	r.Charts = slices.DeleteFunc(slices.Clone(s.Timelines), func(t Timeline) bool {
-		keepIfFlat := s.State == Failed || len(s.Checks) > 0
+		keepIfFlat := s.Outcome.IsProblem() || len(s.Checks) > 0
 		return t.end() == 0 || (!keepIfFlat && t.isFlat())
 	})
 	if i := slices.IndexFunc(r.Charts, func(t Timeline) bool { return t.Lead }); i > 0 {
@@ -141,7 +143,7 @@ func newSpecRow(s *Spec, index int) *specRow {
 // chart, is not part of a [Comparison], and either failed or is the only spec.
 func (o *overview) chooseLead(rows []*specRow) *specRow {
 	for _, r := range rows {
-		if (r.State == Failed || len(rows) == 1) && len(r.Charts) > 0 && !o.isCompared(r.Spec) {
+		if (r.Outcome.IsProblem() || len(rows) == 1) && len(r.Charts) > 0 && !o.isCompared(r.Spec) {
 			return r
 		}
 	}
@@ -193,14 +195,6 @@ func (o *overview) isCompared(s *Spec) bool {
 // LeadChart returns the chart that is shown at the top.
 func (o *overview) LeadChart() Timeline { return newSpecRow(o.Lead.Spec, 0).Charts[0] }
 
-// Noun returns the word for the report's items: "spec" or "scenario".
-func (o *overview) Noun() string {
-	if len(o.Suites) == 1 && o.Suites[0].Name == "scenario" {
-		return "scenario"
-	}
-	return "spec"
-}
-
 // MoreFailures returns the number of failures that are not shown at the top.
 func (o *overview) MoreFailures() int { return o.Totals.Failed - len(o.Failures) }
 
@@ -216,7 +210,7 @@ func collectGaps(rows []*specRow) []*coverageGap {
 		byText[text].Specs++
 	}
 	for _, r := range rows {
-		if r.State == Skipped {
+		if r.Outcome == outcome.Skipped {
 			reason, _, _ := strings.Cut(r.Message, "\n")
 			add(strings.TrimSuffix("skipped: "+reason, ": "), r)
 		}
@@ -227,36 +221,12 @@ func collectGaps(rows []*specRow) []*coverageGap {
 	return gaps
 }
 
-// verdict returns the overall result. It is an unqualified "passed" only if specs ran, and all of them passed with all
-// their checks. The verdict's State selects its colour, and is [Skipped] for every incomplete result.
-func (r *Report) verdict() Verdict {
-	anySpec := func(matches func(Spec) bool) bool { return slices.ContainsFunc(r.Specs, matches) }
-	switch {
-	case anySpec(func(s Spec) bool { return s.State == Failed && !s.Inconclusive }):
-		return Verdict{State: Failed, Text: "failed"}
-	case slices.ContainsFunc(r.Problems, func(p string) bool { return strings.HasPrefix(p, "Interrupted") }):
-		return Verdict{State: Skipped, Text: "interrupted"}
-	case r.Totals.Failed > 0:
-		return Verdict{State: Skipped, Text: "inconclusive"}
-	case !r.Succeeded:
-		return Verdict{State: Failed, Text: "failed"}
-	case r.Totals.Passed == 0:
-		return Verdict{State: Skipped, Text: "nothing was checked"}
-	case anySpec(func(s Spec) bool { return s.State == Skipped || len(s.Unchecked) > 0 }):
-		return Verdict{State: Skipped, Text: "passed, but not everything was checked"}
+// Result returns the spec's outcome as the page shows it.
+func (r *specRow) Result() Header {
+	if r.Outcome == outcome.Passed && len(r.Unchecked) > 0 {
+		return Header{Tone: outcome.Skipped, Text: "passed in part"}
 	}
-	return Verdict{State: Passed, Text: "passed"}
-}
-
-// Result returns the spec's state as the page shows it.
-func (r *specRow) Result() Verdict {
-	switch {
-	case r.Inconclusive:
-		return Verdict{State: Skipped, Text: "inconclusive"}
-	case r.State == Passed && len(r.Unchecked) > 0:
-		return Verdict{State: Skipped, Text: "passed in part"}
-	}
-	return Verdict{State: r.State, Text: string(r.State)}
+	return Header{Tone: r.Outcome, Text: string(r.Outcome)}
 }
 
 // Excerpt returns the beginning of the spec's message.
@@ -275,7 +245,7 @@ func (r *specRow) Excerpt() string {
 // Unmet returns the checks that have an expected value and did not pass.
 func (r *specRow) Unmet() Checks {
 	return slices.DeleteFunc(slices.Clone(r.Checks), func(c Check) bool {
-		return c.State == Passed || c.Expected == ""
+		return c.Outcome == outcome.Passed || c.Expected == ""
 	})
 }
 

@@ -3,23 +3,38 @@ package report
 import (
 	"html/template"
 	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 )
 
 // Page is a single-file HTML report for results other than those of suites. It has sections with figures, charts and
 // tables.
 type Page struct {
 	Title    string
-	Verdict  *Verdict // may be nil
+	Header   *Header  // may be nil
 	Lead     []string // lines of text below the title
 	Sections []Section
 }
 
-// Verdict is the overall result that is shown at the top of a [Page].
-type Verdict struct {
-	State    State // selects the colour: [Skipped] for an incomplete result, "" for one that neither passes nor fails
+// Header is the result that is shown at the top of a [Page].
+type Header struct {
+	Tone     outcome.Outcome // selects the colour; "" for a result that neither passes nor fails
 	Text     string
 	Failures []string
 	Details  []string
+}
+
+// HeaderOf returns the header that shows a verdict.
+func HeaderOf(v outcome.Verdict) *Header {
+	h := &Header{Tone: v.Outcome, Text: Clean(v.Line())}
+	if v.Partial {
+		h.Tone = outcome.Skipped // only a complete pass is green
+	}
+	if _, more, hasMore := strings.Cut(Clean(v.Reason), "\n"); hasMore {
+		h.Details = strings.Split(more, "\n")
+	}
+	return h
 }
 
 // Section is the part of a [Page] under one heading.

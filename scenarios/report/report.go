@@ -16,6 +16,7 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 	"github.com/brokerlab/brokerlab/scenarios/internal/failure"
 )
@@ -26,9 +27,11 @@ const Schema = "brokerlab/report/v1"
 
 // Report holds the results of a run. Its JSON encoding is report.json.
 type Report struct {
+	outcome.Verdict // set it with [Report.SetVerdict]
+
 	Schema    string    `json:"schema"`
 	Title     string    `json:"title"`
-	Succeeded bool      `json:"succeeded"`
+	Succeeded bool      `json:"succeeded"` // the run has passed, or was allowed to skip every spec
 	Started   time.Time `json:"started"`
 	Seconds   float64   `json:"seconds"`
 	Seed      int64     `json:"seed"`
@@ -46,6 +49,7 @@ type Report struct {
 	Comparisons []Comparison `json:"-"`
 
 	ginkgo types.Report
+	cases  []Case // see [Report.SetCases]
 }
 
 // Comparison holds several runs of one scenario, overlaid in one chart and side by side in a table.
@@ -63,66 +67,72 @@ type Host struct {
 	Go     string `json:"go"`
 }
 
-// Totals counts the selected specs by state.
+// Totals counts the selected specs by outcome.
 type Totals struct {
 	Specs   int `json:"specs"`
 	Passed  int `json:"passed"`
-	Failed  int `json:"failed"`
+	Failed  int `json:"failed"` // includes the inconclusive specs
 	Skipped int `json:"skipped"`
 }
 
-// add counts one more spec with this state.
-func (t *Totals) add(s State) {
+// add counts one more spec with this outcome.
+func (t *Totals) add(o outcome.Outcome) {
 	t.Specs++
-	switch s {
-	case Passed:
+	switch o {
+	case outcome.Passed:
 		t.Passed++
-	case Failed:
+	case outcome.Failed, outcome.Inconclusive:
 		t.Failed++
-	case Skipped:
+	case outcome.Skipped:
 		t.Skipped++
 	}
 }
 
-// State is the result of a spec.
-type State string
-
-// The states. A spec that timed out or panicked has failed. One that was interrupted counts as skipped.
-const (
-	Passed  State = "passed"
-	Failed  State = "failed"
-	Skipped State = "skipped"
-)
-
 // Spec holds the result and the measurements of one spec.
 type Spec struct {
-	Suite     string     `json:"suite"` // see [SuiteOf]
-	Name      string     `json:"name"`  // includes the texts of its containers
-	Labels    []string   `json:"labels"`
-	State     State      `json:"state"`
-	Seconds   float64    `json:"seconds"`
-	Started   time.Time  `json:"started"`
-	Message   string     `json:"message,omitempty"` // why it failed or was skipped
-	Location  string     `json:"location,omitempty"`
-	Output    string     `json:"output,omitempty"`
-	Attempts  int        `json:"attempts,omitempty"`  // number of runs, if the run repeats its specs
-	Lacks     Lack       `json:"lacks,omitempty"`     // the kind of prerequisite that a skipped spec lacked
-	Folder    string     `json:"folder,omitempty"`    // evidence directory of a failed spec, relative to the report
-	Lab       string     `json:"lab,omitempty"`       // name of a failed spec's lab, if it was left running
-	Unchecked []string   `json:"unchecked,omitempty"` // see [Unchecked]
-	Rerun     string     `json:"rerun,omitempty"`     // the shell command that runs a failed spec again
-	Figures   []Figure   `json:"figures,omitempty"`
-	Latencies []Latency  `json:"latencies,omitempty"`
-	Timelines []Timeline `json:"timelines,omitempty"`
-	Tables    []Table    `json:"tables,omitempty"`
-	Plots     []Plot     `json:"-"` // always empty, because specs cannot attach plots
-	Checks    Checks     `json:"checks,omitempty"`
-	Notes     Notes      `json:"notes,omitempty"`
-	Causes    Causes     `json:"causes,omitempty"`
-	// Inconclusive is true if a failed spec could not run or could not be measured.
-	Inconclusive bool `json:"inconclusive,omitempty"`
+	Suite     string          `json:"suite"` // see [SuiteOf]
+	Name      string          `json:"name"`  // includes the texts of its containers
+	Labels    []string        `json:"labels"`
+	Outcome   outcome.Outcome `json:"outcome"`
+	Seconds   float64         `json:"seconds"`
+	Started   time.Time       `json:"started"`
+	Message   string          `json:"message,omitempty"` // why it failed or was skipped
+	Location  string          `json:"location,omitempty"`
+	Output    string          `json:"output,omitempty"`
+	Attempts  int             `json:"attempts,omitempty"`  // number of runs, if the run repeats its specs
+	Lacks     Lack            `json:"lacks,omitempty"`     // the kind of prerequisite that a skipped spec lacked
+	Folder    string          `json:"folder,omitempty"`    // evidence directory of a failed spec, relative to the report
+	Lab       string          `json:"lab,omitempty"`       // name of a failed spec's lab, if it was left running
+	Unchecked []string        `json:"unchecked,omitempty"` // see [Unchecked]
+	Rerun     string          `json:"rerun,omitempty"`     // the shell command that runs a failed spec again
+	Figures   []Figure        `json:"figures,omitempty"`
+	Latencies []Latency       `json:"latencies,omitempty"`
+	Timelines []Timeline      `json:"timelines,omitempty"`
+	Tables    []Table         `json:"tables,omitempty"`
+	Plots     []Plot          `json:"-"` // always empty, because specs cannot attach plots
+	Checks    Checks          `json:"checks,omitempty"`
+	Notes     Notes           `json:"notes,omitempty"`
+	Causes    Causes          `json:"causes,omitempty"`
+	// LaterFailures are the failures after the first one, such as those of clean-ups. Message has them too.
+	LaterFailures []string `json:"-"`
 	// NeedsRoot is true if a skipped spec has the mark [NeedsRoot].
 	NeedsRoot bool `json:"needsRoot,omitempty"`
+}
+
+// MarshalJSON adds the fields "state" and "inconclusive". An inconclusive spec has the state "failed", so that a program
+// which looks only for that state does not miss it.
+func (s *Spec) MarshalJSON() ([]byte, error) {
+	type plain Spec
+	state := s.Outcome
+	if state.IsProblem() {
+		state = outcome.Failed
+	}
+	return json.Marshal(struct {
+		plain
+
+		State        outcome.Outcome `json:"state"`
+		Inconclusive bool            `json:"inconclusive,omitempty"`
+	}{plain(*s), state, s.Outcome == outcome.Inconclusive})
 }
 
 // SuiteOf returns the suite that a spec belongs to, or "" if it has none. The suite is the first label of the spec's
@@ -137,27 +147,27 @@ func SuiteOf(s *types.SpecReport) string {
 // New builds a report from Ginkgo's report of a run. It omits the specs that a filter excluded.
 func New(title string, run types.Report) *Report {
 	r := &Report{
-		Schema: Schema, Title: title, Succeeded: run.SuiteSucceeded, Started: run.StartTime,
+		Schema: Schema, Title: title, Started: run.StartTime,
 		Seconds: run.RunTime.Seconds(),
 		Seed:    run.SuiteConfig.RandomSeed, Filter: run.SuiteConfig.LabelFilter,
-		Problems: run.SpecialSuiteFailureReasons,
-		Host:     ThisHost(), Specs: []Spec{}, ginkgo: run,
+		Host: ThisHost(), Specs: []Spec{}, ginkgo: run,
+	}
+	if !run.SuiteSucceeded { // Ginkgo also lists a skip in BeforeSuite there
+		r.Problems = slices.Clone(run.SpecialSuiteFailureReasons)
 	}
 	for i := range run.SpecReports {
 		s := &run.SpecReports[i]
 		if s.LeafNodeType != types.NodeTypeIt {
-			if s.State.Is(types.SpecStateFailureStates) {
+			if OutcomeOf(s) == outcome.Failed {
 				r.Problems = append(r.Problems, Clean(s.LeafNodeType.String()+": "+s.Failure.Message))
 			}
 			continue
 		}
-		if isFilteredOut(s) {
-			continue
+		if !isFilteredOut(s) {
+			r.Specs = append(r.Specs, newSpec(s))
 		}
-		spec := newSpec(s)
-		r.Specs = append(r.Specs, spec)
-		r.Totals.add(spec.State)
 	}
+	r.Conclude()
 	return r
 }
 
@@ -179,44 +189,35 @@ func (r *Report) SetScale(factor float64) {
 // Scaled reports whether the specs used a different number of clients than their names state.
 func (r *Report) Scaled() bool { return r.Scale != 0 && r.Scale != 1 }
 
-// CountInconclusive returns how many of [Totals.Failed] are inconclusive.
-func (r *Report) CountInconclusive() int {
-	n := 0
-	for i := range r.Specs {
-		if r.Specs[i].Inconclusive {
-			n++
-		}
-	}
-	return n
-}
-
-// StateOf converts the state in Ginkgo's report of a spec to a [State].
-func StateOf(s *types.SpecReport) State {
+// OutcomeOf converts the state in Ginkgo's report of a spec. A spec that timed out or panicked has failed.
+func OutcomeOf(s *types.SpecReport) outcome.Outcome {
 	switch {
 	case s.State.Is(types.SpecStatePassed):
-		return Passed
+		return outcome.Passed
 	case s.State.Is(types.SpecStateSkipped | types.SpecStatePending), s.State.Is(types.SpecStateInterrupted):
-		return Skipped // an interrupt is not a failure of the spec
+		return outcome.Skipped // an interrupt is not a failure of the spec
 	}
-	return Failed
+	return outcome.Failed
 }
 
 // newSpec converts Ginkgo's report of a spec, including the entries that the spec attached.
 func newSpec(s *types.SpecReport) Spec {
 	spec := Spec{
 		Suite: SuiteOf(s),
-		Name:  Clean(s.FullText()), Labels: s.Labels(), State: StateOf(s), Seconds: s.RunTime.Seconds(),
+		Name:  Clean(s.FullText()), Labels: s.Labels(), Outcome: OutcomeOf(s), Seconds: s.RunTime.Seconds(),
 		Started: s.StartTime,
 		Message: Clean(s.Failure.Message), Output: Clean(s.CapturedGinkgoWriterOutput),
 	}
-	if spec.State == Failed {
+	if spec.Outcome == outcome.Failed {
 		spec.Location = fmt.Sprintf("%s:%d", filepath.Base(s.Failure.Location.FileName), s.Failure.Location.LineNumber)
 		spec.diagnose(s.ReportEntries)
 		// A diagnosis quotes the failure.
 		spec.Message = strings.Replace(spec.Message, Clean(s.Failure.Message), Clean(failure.Describe(s)), 1)
 	}
 	for i := range s.AdditionalFailures {
-		if text := Clean(failure.Restate(s.AdditionalFailures[i].Failure.Message)); !strings.Contains(spec.Message, text) {
+		text := Clean(failure.Restate(s.AdditionalFailures[i].Failure.Message))
+		spec.LaterFailures = append(spec.LaterFailures, text)
+		if !strings.Contains(spec.Message, text) {
 			spec.Message = strings.TrimSpace(spec.Message + "\n\nalso failed: " + text)
 		}
 	}
@@ -238,7 +239,9 @@ func (s *Spec) diagnose(entries types.ReportEntries) {
 	for i := range entries {
 		if d, ok := fromValue(&entries[i]).(Diagnosis); ok {
 			s.Message = Clean(d.Message)
-			s.Inconclusive = d.Inconclusive
+			if d.Inconclusive {
+				s.Outcome = outcome.Inconclusive
+			}
 			return
 		}
 	}
@@ -271,7 +274,7 @@ func (s *Spec) add(entry any) {
 		s.Checks = nil
 		for _, c := range v {
 			s.Checks = append(s.Checks, Check{
-				Clean(c.Step), Clean(c.Name), Clean(c.Expected), Clean(c.Observed), Clean(c.Source), c.State, Clean(c.Change),
+				Clean(c.Step), Clean(c.Name), Clean(c.Expected), Clean(c.Observed), Clean(c.Source), c.Outcome, Clean(c.Change),
 			})
 		}
 	case Notes:
@@ -383,11 +386,12 @@ func (r *Report) Write(folder string) error {
 	if err != nil {
 		return fmt.Errorf("write %s: %w", HTMLFile, err)
 	}
-	return errors.Join(
-		writeFile(folder, JSONFile, append(text, '\n')),
-		writeFile(folder, HTMLFile, page),
-		r.writeJUnit(folder),
-	)
+	err = errors.Join(writeFile(folder, JSONFile, append(text, '\n')), writeFile(folder, HTMLFile, page))
+	forJUnit := *r
+	if err != nil { // the run ends with this error
+		forJUnit.SetVerdict(r.WithError(err))
+	}
+	return errors.Join(err, forJUnit.writeJUnit(folder))
 }
 
 // writeFile writes a world-readable file of the report into dir.

@@ -16,6 +16,7 @@ import (
 	. "github.com/onsi/gomega"
 	"golang.org/x/net/html"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -44,7 +45,7 @@ func sampleRun() types.Report {
 	}
 	table := report.Table{Name: hostile, Columns: []string{"software"}, Rows: [][]string{{hostile}}}
 	checks := report.Checks{
-		{Step: hostile, Name: "connected", Expected: "= 1", Observed: "1", Source: "clients", State: report.Passed},
+		{Step: hostile, Name: "connected", Expected: "= 1", Observed: "1", Source: "clients", Outcome: outcome.Passed},
 	}
 	timeline := report.Timeline{Name: hostile, Series: []report.Series{
 		{Name: hostile, Source: "broker", Points: points},
@@ -85,7 +86,7 @@ func TestReportHasTotalsAndAttachedEntries(t *testing.T) {
 	g.Expect(r.Specs[0].Latencies[0]).To(And(HaveField("Count", int64(5000)), HaveField("Min", int64(50))))
 	g.Expect(r.Specs[0].Timelines[0].Series[0].Points).To(HaveLen(300))
 	g.Expect(r.Specs[0].Unchecked).To(Equal([]string{"kernel counts"}))
-	g.Expect(r.Specs[1]).To(And(HaveField("State", report.Failed), HaveField("Location", "x.go:7")))
+	g.Expect(r.Specs[1]).To(And(HaveField("Outcome", outcome.Failed), HaveField("Location", "x.go:7")))
 	g.Expect(r.Specs[2].Message).To(Equal("no BPF here"))
 
 	junit, err := os.ReadFile(filepath.Join(folder, report.JUnitFile))

@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 )
 
 // Timeline is a chart of how several values with the same unit changed during a spec.
@@ -98,9 +100,19 @@ type Step struct {
 	Name   string        `json:"name"`
 	At     time.Duration `json:"atNanos"`
 	Until  time.Duration `json:"untilNanos,omitempty"` // 0 for a step without duration
-	Failed bool          `json:"failed,omitempty"`     // also true if the step was inconclusive
-	// Inconclusive is true if a failed step could not run or could not be measured.
-	Inconclusive bool `json:"inconclusive,omitempty"`
+	// Outcome is "" for a step that has not ended, or that checks nothing.
+	Outcome outcome.Outcome `json:"outcome,omitempty"`
+}
+
+// MarshalJSON adds the fields "failed", which an inconclusive step has too, and "inconclusive".
+func (s Step) MarshalJSON() ([]byte, error) {
+	type plain Step
+	return json.Marshal(struct {
+		plain
+
+		Failed       bool `json:"failed,omitempty"`
+		Inconclusive bool `json:"inconclusive,omitempty"`
+	}{plain(s), s.Outcome.IsProblem(), s.Outcome == outcome.Inconclusive})
 }
 
 // MarshalJSON omits the unknown points from "points", and lists their times under "unknownAtNanos". Otherwise a program

@@ -10,6 +10,8 @@ import (
 
 	"github.com/onsi/ginkgo/v2/types"
 	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 )
 
 func TestTheTimeAxisHasRoundLabels(t *testing.T) {
@@ -66,51 +68,23 @@ func TestTheLegendNamesWhatIsNotDrawn(t *testing.T) {
 	}
 }
 
-func TestOnlyACompletePassIsAPlainPass(t *testing.T) {
-	passed := Spec{State: Passed}
-	for _, c := range []struct {
-		specs    []Spec
-		problems []string
-		want     string
-	}{
-		{[]Spec{passed}, nil, "passed"},
-		{nil, nil, "nothing was checked"},
-		{[]Spec{{State: Skipped}}, nil, "nothing was checked"},
-		{[]Spec{passed, {State: Skipped}}, nil, "passed, but not everything was checked"},
-		{[]Spec{{State: Passed, Unchecked: []string{"kernel counts"}}}, nil, "passed, but not everything was checked"},
-		{[]Spec{passed, {State: Failed, Inconclusive: true}}, nil, "inconclusive"},
-		{[]Spec{{State: Failed}, {State: Failed, Inconclusive: true}}, nil, "failed"},
-		{[]Spec{passed}, []string{"Interrupted by User"}, "interrupted"},
-		{[]Spec{passed}, []string{"AfterSuite: leak"}, "failed"},
-	} {
-		r := Report{Specs: c.specs, Problems: c.problems}
-		for i := range c.specs {
-			r.Totals.add(c.specs[i].State)
-		}
-		r.Succeeded = r.Totals.Failed == 0 && c.problems == nil
-		if got := r.verdict(); got.Text != c.want || got.State == Passed != (c.want == "passed") {
-			t.Errorf("verdict() of %+v = %+v, want %s", c, got, c.want)
-		}
-	}
-}
-
 func TestAFlatTimelineIsDrawnOnlyForAFailure(t *testing.T) {
 	flat := []Timeline{{Series: []Series{{Points: []Point{{Value: 2}, {At: time.Second, Value: 2}}}}}}
-	for state, want := range map[State]int{Passed: 0, Failed: 1} {
-		if got := newSpecRow(&Spec{State: state, Timelines: flat}, 0).Charts; len(got) != want {
+	for state, want := range map[outcome.Outcome]int{outcome.Passed: 0, outcome.Failed: 1} {
+		if got := newSpecRow(&Spec{Outcome: state, Timelines: flat}, 0).Charts; len(got) != want {
 			t.Errorf("a spec that %s has %d charts, want %d", state, len(got), want)
 		}
 	}
 }
 
 func TestAnInconclusiveStepIsNotMarkedAsAFailure(t *testing.T) {
-	for inconclusive, mark := range map[bool]string{false: ">✗ 3<", true: ">? 3<"} {
+	for ended, mark := range map[outcome.Outcome]string{outcome.Failed: ">✗ 3<", outcome.Inconclusive: ">? 3<"} {
 		chart, err := Timeline{
 			Series: []Series{{Points: []Point{{}, {At: time.Second, Value: 10}}}},
-			Steps:  []Step{{Number: 3, Failed: true, Inconclusive: inconclusive}},
+			Steps:  []Step{{Number: 3, Outcome: ended}},
 		}.Chart()
 		red := strings.Contains(string(chart), "failed") || strings.Contains(string(chart), "✗")
-		if err != nil || !strings.Contains(string(chart), mark) || red == inconclusive {
+		if err != nil || !strings.Contains(string(chart), mark) || red != (ended == outcome.Failed) {
 			t.Errorf("Chart() = %s, %v, want %s, in red only for a failure", chart, err, mark)
 		}
 	}

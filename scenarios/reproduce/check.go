@@ -15,19 +15,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 	"github.com/brokerlab/brokerlab/netlab"
-)
-
-// Outcome is the result of checking one expected decision.
-type Outcome string
-
-// The outcomes of a check.
-const (
-	Kept     Outcome = "kept"     // passed: the broker decided as expected
-	Mismatch Outcome = "mismatch" // the broker decided otherwise, or the expected ACL is not one that decides
-	Unproven Outcome = "unproven" // the check cannot or may not send a request that shows the decision
-	Failed   Outcome = "failed"   // an error prevented the check
 )
 
 // Result is the result of checking one expected decision, for one principal, client address, resource and operation.
@@ -40,9 +30,11 @@ type Result struct {
 	Expected  string     `json:"expected"`       // "allow" or "deny"
 	Seen      string     `json:"seen,omitempty"` // "allow" or "deny"; "" if no decision was observed
 	Rule      string     `json:"rule"`           // the ACL or setting that decides according to the lab file
-	Outcome   Outcome    `json:"outcome"`
-	Why       string     `json:"why,omitempty"`     // explains the outcome, unless that is Kept
-	Request   string     `json:"request,omitempty"` // the API that was called, or "authorized operations"
+	// Outcome is failed if the broker decided otherwise, or the expected ACL is not one that decides. It is skipped if the
+	// check cannot or may not send a request that shows the decision, and inconclusive after an error.
+	Outcome outcome.Outcome `json:"outcome"`
+	Why     string          `json:"why,omitempty"`     // explains the outcome, unless the decision passed
+	Request string          `json:"request,omitempty"` // the API that was called, or "authorized operations"
 	// the expectation's line in the lab file or, if the File field is set, in that file
 	Line int `json:"line,omitempty"`
 	// the path under the "expect-file" key, if the expectation comes from that file
@@ -92,7 +84,7 @@ type Cluster struct {
 
 // CheckCluster checks the expected decisions on an existing cluster, and sends no request that changes anything. It can
 // prove only the decisions for the client's own principal, from addresses that the ACLs treat like this machine's. The
-// others are [Unproven].
+// others are skipped.
 func (b *Book) CheckCluster(ctx context.Context, c Cluster, progress func(done, of int)) ([]Result, error) {
 	localAddr, err := localAddress(ctx, c.Servers, c.Config.Options)
 	if err != nil {
@@ -217,9 +209,9 @@ func (b *Book) checkRow(ctx context.Context, target checkTarget, client *probeCl
 		var unproven unprovenError
 		switch {
 		case errors.As(err, &unproven):
-			result.Outcome, result.Why = Unproven, string(unproven)
+			result.Outcome, result.Why = outcome.Skipped, string(unproven)
 		case err != nil:
-			result.Outcome, result.Why = Failed, err.Error()
+			result.Outcome, result.Why = outcome.Inconclusive, err.Error()
 		default:
 			result.Seen = decisionText(allowed)
 			result.Outcome, result.Why = b.compareDecision(cell, q, allowed, reason.Allowed)
@@ -231,16 +223,16 @@ func (b *Book) checkRow(ctx context.Context, target checkTarget, client *probeCl
 // compareDecision compares the broker's decision with the expected one, and returns the outcome. For a mismatch, it
 // explains whether the expectation or the broker disagrees with the ACLs. It is also a mismatch if the expectation
 // names an ACL that does not decide.
-func (b *Book) compareDecision(cell Expected, q acl.Query, brokerAllows, aclsAllow bool) (Outcome, string) {
+func (b *Book) compareDecision(cell Expected, q acl.Query, brokerAllows, aclsAllow bool) (outcome.Outcome, string) {
 	switch {
 	case brokerAllows != cell.Allow && brokerAllows == aclsAllow:
-		return Mismatch, "the ACLs " + decisionText(brokerAllows) + " it too, so the expectation and the ACLs disagree"
+		return outcome.Failed, "the ACLs " + decisionText(brokerAllows) + " it too, so the expectation and the ACLs disagree"
 	case brokerAllows != cell.Allow:
-		return Mismatch, "the ACLs " + decisionText(aclsAllow) + " it, but the broker does not"
+		return outcome.Failed, "the ACLs " + decisionText(aclsAllow) + " it, but the broker does not"
 	case cell.Rule > 0 && !b.decides(cell.Rule, q):
-		return Mismatch, fmt.Sprintf("ACL %d does not decide", cell.Rule)
+		return outcome.Failed, fmt.Sprintf("ACL %d does not decide", cell.Rule)
 	}
-	return Kept, ""
+	return outcome.Passed, ""
 }
 
 func decisionText(allow bool) string {

@@ -197,7 +197,7 @@ func (b *Book) findExercised(results []Result) (exercised map[acl.Binding]bool, 
 				exercised[binding] = true
 			case permission == r.Expected && r.Why != "":
 				missed[binding] = fmt.Sprintf("its request was not observed with its permission (%s): %s",
-					r.Outcome, r.Why)
+					JSONName(r.Outcome), r.Why)
 			}
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
@@ -68,7 +69,7 @@ func passingResults(b *Book) []Result {
 			q := b.Rows[i].query(c.Operation)
 			results = append(results, Result{
 				Principal: q.Principal, From: q.Client, Resource: resourceText(q.Type, q.Name), Operation: q.Operation.String(),
-				Expected: decisionText(c.Allow), Seen: decisionText(c.Allow), Outcome: Kept, query: q, policy: b.policy,
+				Expected: decisionText(c.Allow), Seen: decisionText(c.Allow), Outcome: outcome.Passed, query: q, policy: b.policy,
 			})
 		}
 	}
@@ -268,8 +269,8 @@ func TestEveryReportHasTheCoverageAndFailsARunThatProvedNothing(t *testing.T) {
 	r := &Run{File: "x.yaml", Results: passingResults(book)}
 	r.Coverage = book.Coverage(r.Results)
 	dir := t.TempDir()
-	if err := r.Report("check").Write(dir); err != nil || r.Inconclusive() != nil {
-		t.Fatal(err, r.Inconclusive())
+	if err := r.Report("check").Write(dir); err != nil || r.Verdict().Outcome != outcome.Passed {
+		t.Fatal(err, r.Verdict())
 	}
 	for _, name := range []string{report.HTMLFile, report.JSONFile, report.JUnitFile} {
 		text := string(must(os.ReadFile(filepath.Join(dir, name)))(t))
@@ -281,11 +282,11 @@ func TestEveryReportHasTheCoverageAndFailsARunThatProvedNothing(t *testing.T) {
 			t.Errorf("%s lacks the coverage", name)
 		}
 	}
-	unproven := &Run{Results: []Result{{Outcome: Unproven, Why: "another principal"}}}
+	unproven := &Run{Results: []Result{{Outcome: outcome.Skipped, Why: "another principal"}}}
 	r.RequireCoverage = true
 	for _, one := range []*Run{r, unproven} {
-		if rep := one.Report("check"); one.Inconclusive() == nil || rep.Succeeded || rep.Totals.Failed != 1 {
-			t.Errorf("%v, %+v, want an inconclusive run and a failed report", one.Inconclusive(), rep.Totals)
+		if rep := one.Report("check"); one.Verdict().Outcome != outcome.Inconclusive || rep.Succeeded || rep.Totals.Failed != 1 {
+			t.Errorf("%+v, %+v, want an inconclusive run and a failed report", one.Verdict(), rep.Totals)
 		}
 	}
 }
@@ -295,12 +296,12 @@ func TestARunPassesOnlyIfItExercisedOneOfItsACLs(t *testing.T) {
 		_, book := planAndOpen(t, properties, allowRead("User:shop", "*", "orders"))
 		r := &Run{Results: passingResults(book)}
 		r.Coverage = book.Coverage(r.Results)
-		if err := r.Inconclusive(); (err == nil) != passes || r.Report("check").Succeeded != passes {
-			t.Errorf("with %s, Inconclusive() = %v, want a pass to be %t", r.Coverage, err, passes)
+		if v := r.Verdict(); (v.Outcome == outcome.Passed) != passes || r.Report("check").Succeeded != passes {
+			t.Errorf("with %s, Verdict() = %+v, want a pass to be %t", r.Coverage, v, passes)
 		}
 	}
-	if err := (&Run{Results: []Result{{Outcome: Kept}}}).Inconclusive(); err != nil {
-		t.Errorf("without ACLs, Inconclusive() = %v, want nil", err)
+	if v := (&Run{Results: []Result{{Outcome: outcome.Passed}}}).Verdict(); v.Outcome != outcome.Passed {
+		t.Errorf("without ACLs, Verdict() = %+v, want a pass", v)
 	}
 }
 

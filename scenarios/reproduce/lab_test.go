@@ -14,6 +14,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv/testkafka"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -134,7 +135,7 @@ func requireAllPassed(tb testing.TB, target string, results []Result) {
 	tb.Helper()
 	reported := 0
 	for i := range results {
-		if r := &results[i]; r.Outcome != Kept && reported < 20 {
+		if r := &results[i]; r.Outcome != outcome.Passed && reported < 20 {
 			reported++
 			tb.Errorf("%s: %s on listener %s: %s: expected %s by %s, seen %q: %s", target, r, r.Listener, r.Outcome, r.Expected, r.Rule, r.Seen, r.Why)
 		}
@@ -243,7 +244,7 @@ func TestADenialThatKafkaBypassesNeverPasses(t *testing.T) {
 	acls := []acl.Binding{allowOn(acl.Cluster, acl.ClusterName, "User:ops", acl.Create), allowOn(acl.Topic, "pay", "User:ops", acl.Describe), deny(allowOn(acl.Topic, "pay", "User:ops", acl.Create))}
 	in, _ := initLab(t, "bypass", acls, productionProperties)
 	text := string(must(os.ReadFile(in.lab))(t))
-	for expected, want := range map[string]Outcome{"deny": Unproven, "allow": Kept} {
+	for expected, want := range map[string]outcome.Outcome{"deny": outcome.Skipped, "allow": outcome.Passed} {
 		writeTo(t, "", in.lab, text+"  - {principal: 'User:ops', from: 203.0.113.1, resource: 'Topic:pay', operations: {CREATE: "+expected+"}}\n")
 		var doc checkOutput
 		if err := json.Unmarshal([]byte(mustRun(t, binaryPath(t), "check", in.lab, "--format", "json").stdout), &doc); err != nil {
@@ -268,7 +269,7 @@ func TestADenialOfDeleteIsUnprovenBesideAllOnTheCluster(t *testing.T) {
 	if err := json.Unmarshal([]byte(mustRun(t, binaryPath(t), "check", in.lab, "--format", "json").stdout), &doc); err != nil {
 		t.Fatal(err)
 	}
-	if last := doc.Results[len(doc.Results)-1]; last.Outcome != Unproven || doc.Coverage.Exercised != 1 {
+	if last := doc.Results[len(doc.Results)-1]; last.Outcome != outcome.Skipped || doc.Coverage.Exercised != 1 {
 		t.Errorf("check = %+v, %s, want unproven and the DENY not exercised", last, doc.Coverage)
 	}
 }

@@ -8,41 +8,36 @@ import (
 
 	"github.com/onsi/ginkgo/v2/types"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // coverageSuite is the name of the report's suite for the ACL coverage.
 const coverageSuite = "ACL coverage"
 
-// Report converts results to a test report. Each principal is a suite and each decision a spec, and unproven decisions
-// are skipped specs. [Run.Report] also includes the coverage.
-func Report(title, file string, results []Result, started time.Time) *report.Report {
-	return (&Run{File: file, Results: results, Started: started}).buildReport(title, nil)
-}
-
-// Report is like the function [Report], and adds a first suite for the coverage: one spec for the count, and a skipped
-// spec for each ACL that was not exercised. If the results come from [Book.CheckLab] or [Book.CheckCluster], the HTML
-// shows a grid of the decisions instead of a list of specs.
+// Report converts the run to a test report. Each principal is a suite and each decision a spec. A first suite is for the
+// coverage: one spec for the count, and a skipped spec for each ACL that was not exercised. If the results come from
+// [Book.CheckLab] or [Book.CheckCluster], the HTML shows a grid of the decisions instead of a list of specs.
 func (r *Run) Report(title string) *report.Report {
 	location := types.CodeLocation{FileName: r.File}
-	total := newSpecReport(coverageSuite, r.Coverage.String(), location, types.SpecStatePassed, "")
-	if err := r.Inconclusive(); err != nil {
-		total = newSpecReport(coverageSuite, r.Coverage.String(), location, types.SpecStateFailed,
-			"the run is inconclusive: "+err.Error())
+	total := newSpecReport(coverageSuite, r.Coverage.String(), location, outcome.Passed, "")
+	if err := r.doubt(); err != nil {
+		total = newSpecReport(coverageSuite, r.Coverage.String(), location, outcome.Inconclusive, err.Error())
 	} else if n := len(r.Coverage.NotExercised); n > 0 || r.Coverage.ACLs == 0 {
-		total = newSpecReport(coverageSuite, r.Coverage.String(), location, types.SpecStateSkipped,
+		total = newSpecReport(coverageSuite, r.Coverage.String(), location, outcome.Skipped,
 			fmt.Sprintf("not exercised: %d", n))
 	}
 	total.CapturedGinkgoWriterOutput = strings.Join(r.Notes, "\n")
 	total.StartTime = r.Started
 	specs := []types.SpecReport{total}
 	for _, g := range r.Coverage.NotExercised {
-		gapSpec := newSpecReport(coverageSuite, "not exercised: "+g.Title(), location, types.SpecStateSkipped,
+		gapSpec := newSpecReport(coverageSuite, "not exercised: "+g.Title(), location, outcome.Skipped,
 			string(g.Kind)+": "+g.Reason)
 		gapSpec.StartTime = r.Started
 		specs = append(specs, gapSpec)
 	}
 	rep := r.buildReport(title, specs)
+	rep.SetVerdict(r.Verdict())
 	rep.Target = r.Target
 	rep.Notes = []string{r.Coverage.String()}
 	for _, note := range r.Notes {
@@ -63,7 +58,6 @@ func (r *Run) buildReport(title string, leadingSpecs []types.SpecReport) *report
 	for i := range r.Results {
 		run.SpecReports = append(run.SpecReports, r.Results[i].specReport(r.File))
 	}
-	run.SuiteSucceeded = Tally(r.Results)[Mismatch] == 0 && r.Inconclusive() == nil
 	run.PreRunStats = types.PreRunStats{TotalSpecs: len(run.SpecReports), SpecsThatWillRun: len(run.SpecReports)}
 	return report.New(title, run)
 }
@@ -71,39 +65,43 @@ func (r *Run) buildReport(title string, leadingSpecs []types.SpecReport) *report
 // specReport converts the result to a Ginkgo spec in the suite of its principal. The spec's location is in labFile,
 // unless the expectation comes from a side file.
 func (r *Result) specReport(labFile string) types.SpecReport {
-	state, message := types.SpecStatePassed, ""
+	message := ""
 	switch r.Outcome {
-	case Kept:
-	case Unproven:
-		state = types.SpecStateSkipped
+	case outcome.Passed:
+	case outcome.Skipped:
 		message = "not checked: " + r.Why
-	case Mismatch:
-		state = types.SpecStateFailed
+	case outcome.Failed:
 		message = fmt.Sprintf("expected %s, seen %s (%s): %s\ndecided by: %s",
 			r.Expected, r.Seen, r.Request, r.Why, r.Rule)
-	case Failed:
-		state = types.SpecStateFailed
+	case outcome.Inconclusive:
 		message = "inconclusive: " + r.Why
 	}
 	text := fmt.Sprintf("%s on %s from %s: %s by %s", r.Operation, r.Resource, r.From, r.Expected, r.Rule)
 	s := newSpecReport(r.Principal, text, types.CodeLocation{FileName: cmp.Or(r.File, labFile), LineNumber: r.Line},
-		state, message)
+		r.Outcome, message)
 	s.StartTime = r.Started
 	s.EndTime = r.Started.Add(r.Took)
 	s.RunTime = r.Took
 	return s
 }
 
-// newSpecReport returns the report of one spec in a suite. A non-empty message explains a failed or skipped spec.
+// newSpecReport returns the report of one spec in a suite. A non-empty message explains one that did not pass.
 func newSpecReport(
-	suite, text string, location types.CodeLocation, state types.SpecState, message string,
+	suite, text string, location types.CodeLocation, o outcome.Outcome, message string,
 ) types.SpecReport {
+	state := map[outcome.Outcome]types.SpecState{
+		outcome.Passed: types.SpecStatePassed, outcome.Skipped: types.SpecStateSkipped,
+		outcome.Failed: types.SpecStateFailed, outcome.Inconclusive: types.SpecStateFailed,
+	}[o]
 	s := types.SpecReport{
 		ContainerHierarchyTexts: []string{suite}, ContainerHierarchyLabels: [][]string{{suite}},
 		ContainerHierarchyLocations: []types.CodeLocation{location},
 		LeafNodeType:                types.NodeTypeIt, LeafNodeLocation: location, LeafNodeText: text, State: state,
 		NumAttempts:     1,
 		ParallelProcess: 1,
+	}
+	if o == outcome.Inconclusive {
+		s.ReportEntries = types.ReportEntries{{Value: types.WrapEntryValue(report.Diagnosis{Message: message, Inconclusive: true})}}
 	}
 	if message != "" {
 		s.Failure = types.Failure{

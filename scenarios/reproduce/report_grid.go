@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -123,11 +124,11 @@ func (r *Result) gridDecision() report.GridDecision {
 		_, d = report.ExplainDecision(r.policy.authorizer, r.policy.number, r.query)
 	}
 	switch {
-	case r.Outcome == Mismatch:
+	case r.Outcome == outcome.Failed:
 		d.Result, d.Text = cellMismatch, r.headline()
-	case r.Outcome == Unproven:
+	case r.Outcome == outcome.Skipped:
 		d.Result = cellUnproven
-	case r.Outcome != Kept:
+	case r.Outcome != outcome.Passed:
 		d.Result = cellFailed
 	case r.Seen == decisionText(true):
 		d.Result, d.Text = cellAllowed, "allowed"

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -23,7 +24,7 @@ func (r *Run) buildPage(rep *report.Report) *report.Page {
 	if r.Target != "" {
 		lead += " · on " + r.Target
 	}
-	page := &report.Page{Title: rep.Title, Lead: []string{lead}, Verdict: r.verdict()}
+	page := &report.Page{Title: rep.Title, Lead: []string{lead}, Header: r.header()}
 	if reasons := r.Unproven(); len(reasons) > 0 {
 		section := report.Section{Name: "Decisions that were not checked"}
 		for _, item := range reasons {
@@ -47,42 +48,24 @@ func (r *Run) buildPage(rep *report.Report) *report.Page {
 	return page
 }
 
-// verdict returns the headline of the HTML page: the overall state, the counts of the outcomes and the first failures.
-func (r *Run) verdict() *report.Verdict {
+// header returns the top of the HTML page: the verdict, the counts of the outcomes and the first failures.
+func (r *Run) header() *report.Header {
+	h := report.HeaderOf(r.Verdict())
+	if h.Tone != outcome.Passed { // the reason of a complete pass has all the counts
+		h.Details = append(h.Details, fmt.Sprintf("Decisions: %s. %s.", r.Counts(), r.Coverage))
+	}
 	counts := Tally(r.Results)
-	parts := []string{fmt.Sprintf("%d of %d decisions as expected", counts[Kept], len(r.Results))}
-	for _, p := range []struct {
-		outcome Outcome
-		text    string
-	}{{Mismatch, "not as expected"}, {Failed, "inconclusive"}, {Unproven, "not checked"}} {
-		if counts[p.outcome] > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", counts[p.outcome], p.text))
-		}
-	}
-	v := &report.Verdict{State: report.Passed}
-	label := "Passed"
-	switch err := r.Inconclusive(); {
-	case counts[Mismatch] > 0:
-		v.State, label = report.Failed, "Failed"
-	case err != nil:
-		v.State = report.Failed
-		label = "Inconclusive"
-		v.Details = []string{report.Clean(err.Error())}
-	case counts[Unproven] > 0 || r.Coverage.Exercised < r.Coverage.ACLs || r.Coverage.ACLs == 0:
-		v.State, label = report.Skipped, "Passed with gaps"
-	}
-	v.Text = fmt.Sprintf("%s: %s. %s.", label, strings.Join(parts, ", "), r.Coverage)
-	v.Failures = r.describeFailures(counts[Mismatch] + counts[Failed])
-	return v
+	h.Failures = r.describeFailures(counts[outcome.Failed] + counts[outcome.Inconclusive])
+	return h
 }
 
 // describeFailures describes up to listedFailures failures, mismatches first and then decisions that could not be
 // checked. If the given total is larger, a last entry counts the rest.
 func (r *Run) describeFailures(total int) []string {
 	var texts []string
-	for _, outcome := range []Outcome{Mismatch, Failed} {
+	for _, o := range []outcome.Outcome{outcome.Failed, outcome.Inconclusive} {
 		for i := range r.Results {
-			if r.Results[i].Outcome == outcome && len(texts) < listedFailures {
+			if r.Results[i].Outcome == o && len(texts) < listedFailures {
 				texts = append(texts, report.Clean(r.Results[i].describeFailure(r.File)))
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/dev/browsertest"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -42,13 +43,14 @@ func TestEveryResultIsInOneCellAndNothingElseLooksChecked(t *testing.T) {
 
 func TestOnlyACheckWithoutGapsHasAGreenVerdict(t *testing.T) {
 	_, book := planAndOpen(t, productionProperties, allowRead("User:ann", "*", "orders"))
-	for outcome, want := range map[Outcome]string{
-		Kept: "passed Passed:", Unproven: "skipped Passed with gaps:", Failed: "failed Inconclusive:", Mismatch: "failed Failed:",
+	for ended, want := range map[outcome.Outcome]string{
+		outcome.Passed: "passed passed:", outcome.Skipped: "skipped passed, but",
+		outcome.Inconclusive: "inconclusive inconclusive:", outcome.Failed: "failed failed:",
 	} {
 		r := &Run{Results: passingResults(book)}
-		r.Results[0].Outcome, r.Coverage = outcome, book.Coverage(r.Results)
-		if v := r.Report("check").Page.Verdict; !strings.HasPrefix(string(v.State)+" "+v.Text, want) {
-			t.Errorf("with a result that is %s, the verdict = %+v, want %q", outcome, v, want)
+		r.Results[0].Outcome, r.Coverage = ended, book.Coverage(r.Results)
+		if v := r.Report("check").Page.Header; !strings.HasPrefix(string(v.Tone)+" "+v.Text, want) {
+			t.Errorf("with a result that is %s, the verdict = %+v, want %q", ended, v, want)
 		}
 	}
 }
@@ -61,8 +63,8 @@ func TestThePageOfACheckOpensWithItsFailuresAndShowsWhatWasNotChecked(t *testing
 		return &r.Results[slices.IndexFunc(r.Results, reads)]
 	}
 	ann, bob := find("User:ann"), find("User:bob")
-	ann.Expected, ann.Outcome, ann.Rule, ann.Why = "deny", Mismatch, book.reasonText(book.reason(ann.query)), "they disagree"
-	bob.Seen, bob.Outcome, bob.Why = "", Unproven, "<b>no request</b>"
+	ann.Expected, ann.Outcome, ann.Rule, ann.Why = "deny", outcome.Failed, book.reasonText(book.reason(ann.query)), "they disagree"
+	bob.Seen, bob.Outcome, bob.Why = "", outcome.Skipped, "<b>no request</b>"
 	r.Coverage = book.Coverage(r.Results)
 	path := filepath.Join(t.TempDir(), report.HTMLFile)
 	if err := os.WriteFile(path, must(r.Report("check").HTML())(t), 0o600); err != nil {
@@ -76,7 +78,7 @@ func TestThePageOfACheckOpensWithItsFailuresAndShowsWhatWasNotChecked(t *testing
 	top, _, _ := strings.Cut(browsertest.Eval[string](b, "document.body.innerText"), "Principal\n")
 	for _, want := range []string{
 		"expected deny, seen allow\nUser:ann READ on Topic:orders from " + ann.From.String(), "x.yaml:45: ALLOW User:ann from 10.1.0.0/16: READ on TOPIC orders",
-		"Failed: ", "1 not as expected, 1 not checked", "<b>no request</b>", "ACLs not exercised: 1 of 3", "x.yaml:47: ALLOW Group:dev",
+		"failed: ", "1 NOT as expected, 1 not checked", "<b>no request</b>", "ACLs not exercised: 1 of 3", "x.yaml:47: ALLOW Group:dev",
 	} {
 		if !strings.Contains(top, want) {
 			t.Errorf("the page begins with\n%s\nwant %q", top, want)

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
@@ -16,29 +18,49 @@ import (
 
 // Run holds the results of one check of a lab file.
 type Run struct {
-	File     string // the path of the lab file
-	Target   string // the display name of the lab or cluster that was checked
-	Results  []Result
-	Coverage Coverage
-	Notes    []string // assumptions that the results depend on
-	Started  time.Time
+	File      string // the path of the lab file
+	Target    string // the display name of the lab or cluster that was checked
+	Results   []Result
+	Coverage  Coverage
+	Notes     []string // assumptions that the results depend on
+	Unchecked []string // what the lab does not show about its config-files
+	Started   time.Time
+	Err       error // why the check did not start or end properly, or nil
 
 	OnCluster       bool // a running cluster was checked, and not a lab
 	RequireCoverage bool // if set, an ACL that is not exercised makes the run inconclusive
 }
 
-// Inconclusive returns the reason why a run cannot pass even if no decision differs from its expectation, or nil if it
+// Verdict returns the outcome of the run.
+func (r *Run) Verdict() outcome.Verdict {
+	counts := Tally(r.Results)
+	decisions := textfmt.Plural(len(r.Results), "decision")
+	if n := counts[outcome.Failed]; n > 0 {
+		reason := fmt.Sprintf("%d of %s not as expected", n, decisions)
+		return outcome.Verdict{Outcome: outcome.Failed, Reason: reason}.WithError(r.Err)
+	}
+	coversAll := r.Coverage.ACLs > 0 && r.Coverage.Exercised == r.Coverage.ACLs
+	return outcome.Verdict{
+		Outcome: outcome.Passed,
+		Reason:  fmt.Sprintf("%d of %s as expected, %s", counts[outcome.Passed], decisions, r.Coverage),
+		Partial: counts[outcome.Skipped] > 0 || !coversAll || len(r.Unchecked) > 0,
+	}.WithError(r.doubt())
+}
+
+// doubt returns the reason why a run cannot pass even if no decision differs from its expectation, or nil if it
 // can pass.
-func (r *Run) Inconclusive() error {
+func (r *Run) doubt() error {
 	switch counts := Tally(r.Results); {
-	case counts[Failed] > 0:
-		first := slices.IndexFunc(r.Results, func(result Result) bool { return result.Outcome == Failed })
+	case r.Err != nil:
+		return r.Err
+	case counts[outcome.Inconclusive] > 0:
+		first := slices.IndexFunc(r.Results, func(result Result) bool { return result.Outcome == outcome.Inconclusive })
 		return fmt.Errorf("%d of %d decisions are inconclusive; the first error: %s",
-			counts[Failed], len(r.Results), r.Results[first].Why)
+			counts[outcome.Inconclusive], len(r.Results), r.Results[first].Why)
 	case !r.OnCluster && slices.Contains(r.Notes, serverconfig.IgnoredACLs):
 		return errors.New("no result holds for the source, which has no authorizer and allows every request: " +
 			"to test the ACLs before you enable one, give lab init --set authorizer.class.name=" + broker.StandardAuthorizer)
-	case counts[Kept]+counts[Mismatch] == 0:
+	case counts[outcome.Passed]+counts[outcome.Failed] == 0:
 		var reason Reason
 		if reasons := r.Unproven(); len(reasons) > 0 {
 			reason = reasons[0]
@@ -72,7 +94,7 @@ type Reason struct {
 func (r *Run) Unproven() []Reason {
 	counts := map[string]int{}
 	for i := range r.Results {
-		if r.Results[i].Outcome == Unproven {
+		if r.Results[i].Outcome == outcome.Skipped {
 			counts[r.Results[i].Why]++
 		}
 	}
@@ -84,9 +106,28 @@ func (r *Run) Unproven() []Reason {
 	return reasons
 }
 
+// Counts says how many decisions have each outcome.
+func (r *Run) Counts() string {
+	counts := Tally(r.Results)
+	parts := []string{fmt.Sprintf("%d as expected", counts[outcome.Passed])}
+	for _, part := range []struct {
+		count int
+		label string
+	}{
+		{counts[outcome.Failed], "NOT as expected"},
+		{counts[outcome.Skipped], "not checked"},
+		{counts[outcome.Inconclusive], "inconclusive"},
+	} {
+		if part.count > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", part.count, part.label))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
 // Tally counts results by their outcomes.
-func Tally(results []Result) map[Outcome]int {
-	counts := map[Outcome]int{}
+func Tally(results []Result) map[outcome.Outcome]int {
+	counts := map[outcome.Outcome]int{}
 	for i := range results {
 		counts[results[i].Outcome]++
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -112,28 +113,24 @@ func (p *progress) endSpec(ginkgoSpec ginkgo.SpecReport) {
 	p.mu.Lock()
 	p.finished++
 	p.mu.Unlock()
-	mark, details := "✓", ""
 	// Package report converts only whole runs, so wrap the spec in a run.
 	singleSpecRun := types.Report{SpecReports: types.SpecReports{ginkgoSpec}}
 	spec := report.New(runName, singleSpecRun).Specs[0]
 	message := strings.TrimSpace(spec.Message)
-	switch spec.State {
-	case report.Failed:
-		mark, details = "✗", formatMessage(message)
-		if spec.Inconclusive {
-			mark = "?"
-			details = formatMessage("inconclusive: " + message)
-		}
-	case report.Skipped:
-		mark, details = "–", formatMessage("skipped: "+message)
-	case report.Passed:
+	details := ""
+	switch spec.Outcome {
+	case outcome.Failed:
+		details = formatMessage(message)
+	case outcome.Inconclusive, outcome.Skipped:
+		details = formatMessage(string(spec.Outcome) + ": " + message)
+	case outcome.Passed:
 	}
 	name := ginkgoSpec.FullText()
 	if suite := report.SuiteOf(&ginkgoSpec); suite != "" {
 		name = suite + ": " + name
 	}
 	line := fmt.Sprintf("%s [%d/%d] %s (%s)",
-		mark, p.finished, p.total, name, ginkgoSpec.RunTime.Round(10*time.Millisecond))
+		spec.Outcome.Mark(), p.finished, p.total, name, ginkgoSpec.RunTime.Round(10*time.Millisecond))
 	p.print("%s\n%s", wrapLine(line), details)
 }
 

@@ -10,7 +10,6 @@ package runner
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -100,14 +99,14 @@ type SelectionError struct{ Text string }
 
 func (e *SelectionError) Error() string { return e.Text }
 
-// failureRecorder stands in for the [*testing.T] that Ginkgo expects.
-type failureRecorder struct{ failed bool }
+// ignoredFailure stands in for the [*testing.T] that Ginkgo expects.
+type ignoredFailure struct{}
 
-// Fail is called by Ginkgo if the run fails.
-func (t *failureRecorder) Fail() { t.failed = true }
+// Fail does nothing, because Ginkgo's report says what has failed.
+func (ignoredFailure) Fail() {}
 
-// Run runs the selected specs one after another, and returns their report. An error means that nothing was run; failed
-// specs are in the report. If the process is interrupted, the current spec stops and cleans up, and the run ends.
+// Run runs the selected specs one after another, and returns their report. An error means that nothing was run; the
+// report has the verdict. If the process is interrupted, the current spec stops and cleans up, and the run ends.
 //
 // Labs need the brokerlab binary, so any other program must set [stage.BinaryVariable].
 func Run(o Options) (*report.Report, error) {
@@ -141,14 +140,13 @@ func Run(o Options) (*report.Report, error) {
 	var ginkgoReport types.Report
 	ginkgo.ReportAfterSuite("report", func(r ginkgo.Report) { ginkgoReport = r })
 	formatter.ColorableStdOut = io.Discard // the runner prints its own progress
-	var recorder failureRecorder
-	ginkgo.RunSpecs(&recorder, runName, suiteConfig, reporterConfig)
+	ginkgo.RunSpecs(ignoredFailure{}, runName, suiteConfig, reporterConfig)
 	p.stop()
 	removeKIPLabels(ginkgoReport.SpecReports)
 	r := report.New(runName, ginkgoReport)
 	r.Target = o.Target.Title()
 	r.SetScale(stage.ScaleFactor())
-	r.Succeeded = r.Succeeded && !recorder.failed
+	requireKernelFeatures(r)
 	return r, nil
 }
 
@@ -351,77 +349,3 @@ func countSelected(preview types.Report) int {
 	}
 	return n
 }
-
-// ErrInterrupted is returned by [Verdict] for a run that was interrupted.
-var ErrInterrupted = errors.New("the run was interrupted")
-
-// ErrNothingTried is returned by [Verdict] when every spec was skipped.
-var ErrNothingTried = errors.New("every spec was skipped")
-
-// ErrKernelLacks is wrapped by the error of [Verdict] when no spec failed, but some were skipped because the kernel
-// lacks a feature, or because only root may use it.
-var ErrKernelLacks = errors.New("this kernel lacks a required feature")
-
-// ErrInconclusive is wrapped by the error of [Verdict] when the only specs that failed were inconclusive: the machine
-// was too small for them, or could not start their lab.
-var ErrInconclusive = errors.New("inconclusive")
-
-// Verdict returns nil if the run succeeded, at least one spec passed, and none was skipped because the kernel lacks a
-// feature. Specs that were skipped for other reasons do not cause an error. An error can match both [ErrNothingTried]
-// and [ErrKernelLacks], and callers should then treat it as ErrNothingTried.
-func Verdict(r *report.Report) error {
-	inconclusive := r.CountInconclusive()
-	failed := r.Totals.Failed - inconclusive
-	skips := kernelSkips(r)
-	switch {
-	case slices.ContainsFunc(r.Problems, func(p string) bool { return strings.HasPrefix(p, "Interrupted") }):
-		return ErrInterrupted
-	case inconclusive > 0 && failed == 0:
-		return fmt.Errorf("%d of %d specs were %w", inconclusive, r.Totals.Specs, ErrInconclusive)
-	case !r.Succeeded:
-		return fmt.Errorf("%d of %d specs failed", failed, r.Totals.Specs)
-	case skips != nil && r.Totals.Passed == 0:
-		return fmt.Errorf("%w: %w", ErrNothingTried, skips)
-	case skips != nil:
-		return skips
-	case r.Totals.Passed == 0:
-		for i := range r.Specs {
-			if m := r.Specs[i].Message; m != "" {
-				return fmt.Errorf("%w: %s", ErrNothingTried, m)
-			}
-		}
-		return ErrNothingTried
-	}
-	return nil
-}
-
-// kernelSkips returns an error that counts the specs which were skipped for a kernel feature, or nil if there are none.
-func kernelSkips(r *report.Report) error {
-	var needRoot, needFeature int
-	for i := range r.Specs {
-		switch s := &r.Specs[i]; {
-		case s.State != report.Skipped || s.Lacks != report.LackKernel:
-		case s.NeedsRoot:
-			needRoot++
-		default:
-			needFeature++
-		}
-	}
-	var errs []error
-	if needFeature > 0 {
-		errs = append(errs, fmt.Errorf("%d of %d specs were skipped: %w", needFeature, r.Totals.Specs, ErrKernelLacks))
-	}
-	if needRoot > 0 {
-		errs = append(errs, needRootError{needRoot, r.Totals.Specs})
-	}
-	return errors.Join(errs...)
-}
-
-// needRootError matches [ErrKernelLacks], but does not blame the kernel.
-type needRootError struct{ skipped, total int }
-
-func (e needRootError) Error() string {
-	return fmt.Sprintf("%d of %d specs need root: run with sudo", e.skipped, e.total)
-}
-
-func (needRootError) Unwrap() error { return ErrKernelLacks }

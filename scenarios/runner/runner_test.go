@@ -12,6 +12,7 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/runner"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -119,8 +120,8 @@ func TestRunPrintsAndReportsEachSelectedSpec(t *testing.T) {
 	g.Expect(r.Totals).To(Equal(report.Totals{Specs: 5, Passed: 2, Failed: 1, Skipped: 2}))
 	g.Expect(r).To(And(HaveField("Succeeded", false), HaveField("Seed", int64(7)), HaveField("Scale", 1.0), HaveField("Target", "Apache Kafka 4.4.0")))
 	g.Expect(r.Specs).To(HaveEach(HaveField("Suite", "toys")))
-	g.Expect(runner.Verdict(r)).To(MatchError("1 of 5 specs failed"))
-	g.Expect(r.Specs).To(ContainElement(And(HaveField("Name", "A toy lists who plays with it"), HaveField("State", report.Skipped),
+	g.Expect(r.Verdict).To(And(HaveField("Outcome", outcome.Failed), HaveField("Reason", HavePrefix("1 of 5 specs: "))))
+	g.Expect(r.Specs).To(ContainElement(And(HaveField("Name", "A toy lists who plays with it"), HaveField("Outcome", outcome.Skipped),
 		HaveField("Lacks", report.LackTarget), HaveField("Message", why))))
 	dir := t.TempDir()
 	g.Expect(r.Write(dir)).To(Succeed())
@@ -149,41 +150,6 @@ func TestRunPrintsAndReportsEachSelectedSpec(t *testing.T) {
 	}
 	g.Expect(out.String()).NotTo(ContainSubstring("A tool"))
 	g.Expect(out.String()).NotTo(ContainSubstring("\x1b"))
-}
-
-func TestVerdictDistinguishesSkippedFailedAndInterruptedRuns(t *testing.T) {
-	g := NewWithT(t)
-	r := &report.Report{Succeeded: true, Totals: report.Totals{Specs: 1, Skipped: 1}, Specs: []report.Spec{{State: report.Skipped, Message: "needs root"}}}
-	g.Expect(runner.Verdict(r)).To(MatchError(runner.ErrNothingTried))
-	g.Expect(runner.Verdict(r)).To(MatchError(ContainSubstring("needs root")))
-	r.Specs[0].Lacks, r.Totals.Specs = report.LackKernel, 2
-	g.Expect(runner.Verdict(r)).To(MatchError(runner.ErrKernelLacks))
-	g.Expect(runner.Verdict(r)).To(MatchError(runner.ErrNothingTried))
-	r.Totals.Passed = 1
-	g.Expect(runner.Verdict(r)).To(MatchError("1 of 2 specs were skipped: this kernel lacks a required feature"))
-	r.Specs[0].NeedsRoot = true
-	g.Expect(runner.Verdict(r)).To(And(MatchError(runner.ErrKernelLacks), MatchError(ContainSubstring("root"))))
-	g.Expect(runner.Verdict(r)).NotTo(MatchError(ContainSubstring("kernel")))
-	r.Succeeded, r.Totals.Failed = false, 1
-	g.Expect(runner.Verdict(r)).To(MatchError("1 of 2 specs failed"), "what is broken counts more")
-	g.Expect(runner.Verdict(&report.Report{Problems: []string{"Interrupted by User"}})).To(MatchError(runner.ErrInterrupted))
-	g.Expect(runner.Verdict(&report.Report{Succeeded: true, Totals: report.Totals{Specs: 2, Passed: 1, Skipped: 1}})).To(Succeed())
-	target := []report.Spec{{State: report.Skipped, Lacks: report.LackTarget, Message: "has no connection"}, {State: report.Passed}}
-	g.Expect(runner.Verdict(&report.Report{Succeeded: true, Totals: report.Totals{Specs: 2, Passed: 1, Skipped: 1}, Specs: target})).To(Succeed(),
-		"what a target has not is no fault")
-	g.Expect(runner.Verdict(&report.Report{Succeeded: true, Totals: report.Totals{Specs: 1, Skipped: 1}, Specs: target[:1]})).To(MatchError(runner.ErrNothingTried))
-}
-
-func TestVerdictRanksInconclusiveBetweenPassedAndFailed(t *testing.T) {
-	g := NewWithT(t)
-	r := &report.Report{
-		Totals: report.Totals{Specs: 2, Passed: 1, Failed: 1},
-		Specs:  []report.Spec{{State: report.Passed}, {State: report.Failed, Inconclusive: true}},
-	}
-	g.Expect(runner.Verdict(r)).To(MatchError(runner.ErrInconclusive))
-	r.Specs[0].State = report.Failed
-	r.Totals = report.Totals{Specs: 2, Failed: 2}
-	g.Expect(runner.Verdict(r)).To(MatchError("1 of 2 specs failed"))
 }
 
 func TestParseShardAcceptsOnlyValidParts(t *testing.T) {

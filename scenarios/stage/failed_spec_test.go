@@ -17,6 +17,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -76,11 +77,11 @@ func TestFailedSpecSavesEvidenceAndKeepsItsLab(t *testing.T) {
 	for i := range r.Specs {
 		if strings.HasSuffix(r.Specs[i].Name, "that breaks") {
 			spec = r.Specs[i]
-		} else if !r.Specs[i].Inconclusive {
+		} else if r.Specs[i].Outcome != outcome.Inconclusive {
 			t.Errorf("a spec whose clients do not fit = %+v, want it inconclusive", r.Specs[i])
 		}
 	}
-	if spec.State == report.Skipped {
+	if spec.Outcome == outcome.Skipped {
 		t.Skip(spec.Message)
 	}
 	g.Expect(spec.Lab).NotTo(BeEmpty(), "%+v", spec)

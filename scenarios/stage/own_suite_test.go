@@ -3,6 +3,7 @@ package stage_test
 import (
 	"context"
 	"encoding/json"
+	"encoding/xml"
 	"flag"
 	"fmt"
 	"os"
@@ -13,8 +14,11 @@ import (
 	"time"
 
 	"github.com/onsi/ginkgo/v2"
+	"github.com/onsi/ginkgo/v2/reporters"
+	"github.com/onsi/ginkgo/v2/types"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -39,8 +43,17 @@ func TestOwnSuite(t *testing.T) {
 	if os.Getenv(childVariable) == "" {
 		return // the other tests of this file run it, because Ginkgo can run only once per process
 	}
-	if os.Getenv(childVariable) == "shared stage" {
+	switch os.Getenv(childVariable) {
+	case "shared stage":
 		ginkgo.BeforeSuite(func(ctx ginkgo.SpecContext) { stage.New(ctx) })
+	case "a stage for each":
+		ginkgo.BeforeEach(func(ctx ginkgo.SpecContext) { stage.New(ctx) })
+	case "failing BeforeSuite":
+		ginkgo.BeforeSuite(func() { ginkgo.Fail("no fixture") })
+	case "failing AfterSuite":
+		ginkgo.AfterSuite(func() { ginkgo.Fail("a lab is left") })
+	case "focus":
+		ginkgo.It("is the only one that runs", ginkgo.Focus, func() {})
 	}
 	stage.RunSuite(t, "own suite")
 }
@@ -51,6 +64,8 @@ type suiteRun struct {
 	env          []string
 	args         []string
 	unprivileged bool
+
+	junit reporters.JUnitTestSuites // set by run
 }
 
 // run returns the exit status, the output and the report.
@@ -66,7 +81,7 @@ func (r *suiteRun) run(t *testing.T) (int, string, *report.Report) {
 		args = append([]string{"setpriv", "--bounding-set", "-sys_admin,-net_admin"}, args...)
 	}
 	cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
-	cmd.Env = append(cmd.Environ(), childVariable+"=1", "CI=", stage.ReportVariable+"="+dir, stage.WaitVariable+"=no",
+	cmd.Env = append(cmd.Environ(), childVariable+"=1", stage.ReportVariable+"="+dir, stage.WaitVariable+"=no",
 		stage.TargetVariable+"=", stage.BinaryVariable+"="+testenv.Binary(t))
 	cmd.Env = append(cmd.Env, r.env...)
 	out, err := cmd.CombinedOutput()
@@ -79,13 +94,18 @@ func (r *suiteRun) run(t *testing.T) (int, string, *report.Report) {
 			t.Fatal(err)
 		}
 	}
+	if text, err := os.ReadFile(filepath.Join(dir, report.JUnitFile)); err == nil {
+		if err := xml.Unmarshal(text, &r.junit); err != nil {
+			t.Fatal(err)
+		}
+	}
 	return cmd.ProcessState.ExitCode(), string(out), &result
 }
 
 func TestCorrectSpecsOfAUserPass(t *testing.T) {
 	testenv.NeedRoot(t)
 	t.Parallel()
-	status, out, result := (&suiteRun{labels: "correct", env: []string{"CI=true"}}).run(t)
+	status, out, result := (&suiteRun{labels: "correct"}).run(t)
 	hasAllFeatures := netlab.IPv6() == nil && netlab.ProbeLinks() == nil
 	skippedInVain := hasAllFeatures && result.Totals.Skipped > 0
 	if status != 0 || result.Totals.Passed == 0 || skippedInVain {
@@ -101,7 +121,7 @@ func TestAFaultySpecFailsWithItsOwnCause(t *testing.T) {
 	g.Expect(status).To(Equal(1), out)
 	messages := map[string]string{}
 	for i := range result.Specs {
-		g.Expect(result.Specs[i].State).To(Equal(report.Failed))
+		g.Expect(result.Specs[i].Outcome).To(BeElementOf(outcome.Failed, outcome.Inconclusive)) // a timeout on busy CPUs is inconclusive
 		messages[strings.TrimPrefix(result.Specs[i].Name, "A faulty spec ")] = result.Specs[i].Message
 	}
 	g.Expect(messages).To(And(
@@ -112,31 +132,39 @@ func TestAFaultySpecFailsWithItsOwnCause(t *testing.T) {
 	))
 }
 
-func TestASuiteThatTriedNothingFailsWhereItMustHaveRun(t *testing.T) {
+func TestASuitesStatusAndReportsAgreeWhenNoSpecFails(t *testing.T) {
 	testenv.NeedRoot(t)
 	t.Parallel()
-	ci := []string{"CI=true"}
 	short := []string{"-test.short"}
 	noKafka := []string{stage.TargetVariable + "=kafka", "BROKERLAB_KAFKA_DIR=" + t.TempDir()}
+	with := func(node string) []string { return []string{childVariable + "=" + node} }
+	allNeedLabs := with("a stage for each")
 	for name, c := range map[string]struct {
 		suiteRun
-		status int
-		remedy string
+		status  int
+		outcome outcome.Outcome // "" if there is no report
+		remedy  string
 	}{
-		"no privileges":               {suiteRun{unprivileged: true}, 0, ""},
-		"no privileges in CI":         {suiteRun{unprivileged: true, env: ci}, 1, "labtest.Main"},
-		"no privileges in CI, -short": {suiteRun{unprivileged: true, env: ci, args: short}, 0, ""},
-		"the same in BeforeSuite":     {suiteRun{unprivileged: true, env: []string{"CI=true", childVariable + "=shared stage"}}, 1, "labtest.Main"},
-		"no Kafka":                    {suiteRun{env: noKafka}, 1, "kafka fetch"},
-		"no Kafka, -short":            {suiteRun{env: noKafka, args: short}, 0, ""},
+		"no privileges":           {suiteRun{unprivileged: true, env: allNeedLabs}, 1, outcome.Skipped, "labtest.Main"},
+		"the same in BeforeSuite": {suiteRun{unprivileged: true, env: with("shared stage")}, 1, outcome.Skipped, "labtest.Main"},
+		"no privileges, -short":   {suiteRun{unprivileged: true, env: allNeedLabs, args: short}, 0, outcome.Skipped, ""},
+		"no privileges, a label":  {suiteRun{unprivileged: true, labels: "one"}, 0, outcome.Skipped, ""},
+		"a focus without a match": {suiteRun{args: []string{"-ginkgo.focus=no such spec"}}, 0, outcome.Skipped, ""},
+		"no Kafka":                {suiteRun{env: noKafka, labels: "one"}, 1, "", "kafka fetch"},
+		"no Kafka, -short":        {suiteRun{env: noKafka, labels: "one", args: short}, 0, outcome.Skipped, ""},
+		"a failing BeforeSuite":   {suiteRun{env: with("failing BeforeSuite"), labels: "one"}, 1, outcome.Failed, ""},
+		"a failing AfterSuite":    {suiteRun{env: with("failing AfterSuite"), labels: "one"}, 1, outcome.Failed, ""},
+		"a focus in the code":     {suiteRun{env: with("focus")}, types.GINKGO_FOCUS_EXIT_CODE, outcome.Inconclusive, ""},
 	} {
-		c.labels = "one"
 		status, out, result := c.run(t)
 		if status != c.status || !strings.Contains(out, c.remedy) {
 			t.Errorf("%s: status %d, want %d and %q:\n%s", name, status, c.status, c.remedy, out)
 		}
-		if result.Totals.Passed > 0 || result.Succeeded != (c.status == 0) {
-			t.Errorf("%s: the report has %+v, and succeeded is %t", name, result.Totals, result.Succeeded)
+		if result.Outcome != c.outcome || result.Succeeded != (c.status == 0) {
+			t.Errorf("%s: the report has %+v, and succeeded is %t", name, result.Verdict, result.Succeeded)
+		}
+		if wantsFailure := c.outcome != "" && c.status != 0; (c.junit.Failures > 0) != wantsFailure {
+			t.Errorf("%s: junit.xml has %d failures with status %d", name, c.junit.Failures, status)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
@@ -102,16 +103,16 @@ func (s *Stage) stepMarkers(spec SpecReport) []report.Step {
 			steps = append(steps, report.Step{Number: len(steps) + 1, Name: e.Message, At: at})
 		}
 	}
-	if report.StateOf(&spec) != report.Failed {
+	if report.OutcomeOf(&spec) != outcome.Failed {
 		return steps
 	}
 	at := s.timeline.At(spec.Failure.TimelineLocation.Time)
 	if n := len(steps); n > 0 && steps[n-1].At <= at {
-		steps[n-1].Failed = true
+		steps[n-1].Outcome = outcome.Failed
 		steps[n-1].Until = at
 		return steps
 	}
-	return append(steps, report.Step{Name: "the spec failed", At: at, Failed: true})
+	return append(steps, report.Step{Name: "the spec failed", At: at, Outcome: outcome.Failed})
 }
 
 // readBrokers returns the counts of each running broker, and a label with the mode and exactness of the kernel's

@@ -14,8 +14,8 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/selfstart"
-	"github.com/brokerlab/brokerlab/internal/lab/templab"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/scenarios/internal/failure"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -52,8 +52,8 @@ type Tester interface {
 // timeout. If [ReportVariable] names a directory, it writes the report there. Each spec's result is also reported as a
 // subtest. The processes of `ginkgo -p` count as one run, and write one report.
 //
-// RunSuite fails if the [Target] is not installed. If this process cannot build labs, the specs that need one are
-// skipped; with CI=true, the suite then fails unless another spec has passed. With -short it fails for neither reason.
+// RunSuite fails if the [Target] is not installed, or if no spec ran, as when all need a lab and this process cannot
+// build one. With -short it fails for neither reason, and with one of Ginkgo's filters not for the second.
 // To build labs without root, call [github.com/brokerlab/brokerlab/scenarios/labtest.Main] from TestMain.
 func RunSuite(t Tester, name string) {
 	t.Helper()
@@ -73,23 +73,43 @@ func RunSuite(t Tester, name string) {
 			t.Fatalf("%v", err)
 		}
 	}
-	if os.Getenv("CI") == "true" && !isShort() {
-		ReportAfterSuite("require a spec that ran", func(r Report) { failIfNoLabs(&r) })
-	}
-	if dir := os.Getenv(ReportVariable); dir != "" {
-		ReportAfterSuite("write the report", func(r Report) {
-			result := report.New(name, r)
-			result.Target = Target().Title()
-			result.SetScale(ScaleFactor())
-			Expect(result.Write(dir)).To(Succeed())
-		})
-	}
 	BeforeEach(SkipForTarget)
 	BeforeEach(skipLong)
 	var specs []report.Spec
-	ReportAfterSuite("collect the results", func(r Report) { specs = report.New(name, r).Specs })
+	ReportAfterSuite("judge the suite", func(run Report) {
+		result := suiteReport(name, &run)
+		specs = result.Specs
+		if dir := os.Getenv(ReportVariable); dir != "" {
+			Expect(result.Write(dir)).To(Succeed())
+		}
+		if result.Outcome == outcome.Skipped && !result.Succeeded {
+			Fail(result.Reason + "\nA suite must run a spec, unless it has -short or a filter.")
+		}
+	})
 	RunSpecs(t, name)
 	reportAsSubtests(t, specs)
+}
+
+// suiteReport returns the report of a run of [RunSuite].
+func suiteReport(name string, run *Report) *report.Report {
+	result := report.New(name, *run)
+	result.Target = Target().Title()
+	result.SetScale(ScaleFactor())
+	// Ginkgo ends such a process with status 197, unless an editor has started it.
+	failsForFocus := run.SuiteHasProgrammaticFocus && strings.TrimSpace(os.Getenv("GINKGO_EDITOR_INTEGRATION")) == ""
+	switch {
+	case failsForFocus && !result.Outcome.IsProblem():
+		result.SetVerdict(outcome.Verdict{Outcome: outcome.Inconclusive, Reason: "only the specs with a focus, such as FIt, ran"})
+	case result.Outcome == outcome.Skipped:
+		result.Succeeded = isShort() || hasFilter(&run.SuiteConfig)
+	}
+	return result
+}
+
+// hasFilter reports whether Ginkgo's flags select some of the specs.
+func hasFilter(c *types.SuiteConfig) bool {
+	patterns := slices.Concat(c.FocusStrings, c.SkipStrings, c.FocusFiles, c.SkipFiles)
+	return len(patterns) > 0 || c.LabelFilter != "" || c.SemVerFilter != ""
 }
 
 // isShort reports whether this is a test binary that runs with -short.
@@ -133,20 +153,6 @@ func prepareSuite(ctx context.Context) (release func() error, err error) {
 	return func() error { return current() }, nil
 }
 
-// failIfNoLabs fails the suite if no spec has passed, and a spec or BeforeSuite was skipped because this process cannot
-// build labs.
-func failIfNoLabs(run *Report) {
-	cause := templab.TestPrivileges()
-	if cause == nil {
-		return
-	}
-	wasSkippedForCause := func(node SpecReport) bool { return strings.Contains(node.Failure.Message, cause.Error()) }
-	passed := run.SpecReports.WithLeafNodeType(types.NodeTypeIt).CountWithState(types.SpecStatePassed)
-	if passed == 0 && slices.ContainsFunc(run.SpecReports, wasSkippedForCause) {
-		Fail("CI=true, and no spec has passed, because " + cause.Error())
-	}
-}
-
 // reportAsSubtests repeats each spec's result as a subtest. Otherwise `go test` sees a whole suite as one test, which
 // passes even if all its specs were skipped.
 func reportAsSubtests(t Tester, specs []report.Spec) {
@@ -158,12 +164,12 @@ func reportAsSubtests(t Tester, specs []report.Spec) {
 		s := &specs[i]
 		// go test treats a slash as a subtest separator
 		parent.Run(strings.ReplaceAll(s.Name, "/", "_"), func(t *testing.T) {
-			switch s.State {
-			case report.Failed:
+			switch s.Outcome {
+			case outcome.Failed, outcome.Inconclusive:
 				t.Errorf("failed at %s; the message is in the suite's output", s.Location)
-			case report.Skipped:
+			case outcome.Skipped:
 				t.Skip(s.Message)
-			case report.Passed:
+			case outcome.Passed:
 			}
 		})
 	}

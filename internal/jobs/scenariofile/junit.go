@@ -2,8 +2,9 @@ package scenariofile
 
 import (
 	"fmt"
+	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -15,7 +16,7 @@ func (s *Summary) WriteReport(r *report.Report, dir string) error {
 	}
 	for _, skipped := range s.Skipped {
 		r.Notes = append(r.Notes, report.Clean("Skipped "+skipped.String()))
-		cases = append(cases, report.Case{Class: skipped.File, Name: "file", State: report.Skipped, Message: skipped.Reason})
+		cases = append(cases, report.Case{Class: skipped.File, Name: "file", Outcome: outcome.Skipped, Message: skipped.Reason})
 	}
 	r.SetCases(cases)
 	return r.Write(dir)
@@ -31,12 +32,13 @@ func (r *Result) cases(spec *report.Spec) []report.Case {
 		c.Output = s.Text()
 		all = append(all, c)
 	}
-	if len(all) == 0 || r.Steps[len(all)-1].Outcome != r.Outcome {
-		name := "lab"
-		if r.isOnlyUnchecked {
-			name = "unchecked"
-		}
-		all = append(all, r.newCase(name, r.Outcome, r.Message))
+	switch {
+	case r.isOnlyUnchecked:
+		all = append(all, r.newCase("unchecked", r.Outcome, r.Message))
+	case len(all) == 0 || r.Steps[len(all)-1].Outcome != r.Outcome:
+		all = append(all, r.newCase("lab", r.Outcome, r.Message))
+	case len(spec.LaterFailures) > 0:
+		all = append(all, r.newCase("lab", outcome.Inconclusive, strings.Join(spec.LaterFailures, "\n")))
 	}
 	last := &all[len(all)-1]
 	if r.AfterLastChange != nil {
@@ -50,18 +52,11 @@ func (r *Result) cases(spec *report.Spec) []report.Case {
 	}
 	for i := len(r.Steps); i < len(r.stepNames); i++ {
 		name := fmt.Sprintf("%d. %s", i+1, r.stepNames[i])
-		all = append(all, report.Case{Class: r.Title(), Name: name, State: report.Skipped, Message: "the step did not run"})
+		all = append(all, report.Case{Class: r.Title(), Name: name, Outcome: outcome.Skipped, Message: "the step did not run"})
 	}
 	return all
 }
 
-func (r *Result) newCase(name string, outcome verdict.Outcome, message string) report.Case {
-	c := report.Case{Class: r.Title(), Name: name, State: report.Passed}
-	if outcome != verdict.Passed {
-		c.State = report.Failed
-		c.Message = message
-		c.Inconclusive = outcome == verdict.Inconclusive
-		c.Interrupted = r.interrupted
-	}
-	return c
+func (r *Result) newCase(name string, o outcome.Outcome, message string) report.Case {
+	return report.Case{Class: r.Title(), Name: name, Outcome: o, Message: message, Interrupted: r.interrupted}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -90,7 +91,7 @@ func (r *Result) dropSkippedTwin(specs []report.Spec) []report.Spec {
 	if r.Repeated != nil {
 		skipped = report.Clean(r.Title())
 	}
-	specs = slices.DeleteFunc(specs, func(s report.Spec) bool { return s.Name == skipped && s.State == report.Skipped })
+	specs = slices.DeleteFunc(specs, func(s report.Spec) bool { return s.Name == skipped && s.Outcome == outcome.Skipped })
 	for i := range specs {
 		if specs[i].Name == report.Clean(r.Title()+repeatSuffix) {
 			specs[i].Name = report.Clean(r.Title())

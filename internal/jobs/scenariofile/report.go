@@ -2,10 +2,10 @@ package scenariofile
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -21,15 +21,8 @@ func (s *StepResult) table() report.Table {
 		OnlyJSON: true,
 	}
 	for i := range s.Checks {
-		c, state := &s.Checks[i], report.Failed
-		switch {
-		case c.Outcome == verdict.Passed:
-			state = report.Passed
-		case c.NoEvidence:
-			state = report.Skipped
-		}
+		c := &s.Checks[i]
 		t.Rows = append(t.Rows, []string{strconv.Itoa(c.Line), c.Kind + " " + c.Metric, c.Expected, c.Observed, string(c.Outcome), c.Note})
-		t.States = append(t.States, state)
 	}
 	if len(t.Rows) == 0 {
 		t.Rows = append(t.Rows, []string{strconv.Itoa(s.Line), "no conditions", "", "", string(s.Outcome), ""})
@@ -60,7 +53,6 @@ func (s *StepResult) attach(clients []topology.Clients, tallies verdict.Tallies)
 
 // attachChecks adds the conditions of all steps as one table, with the steps that did not run.
 func (r *Result) attachChecks(p *plan.Plan) {
-	states := map[verdict.Outcome]report.State{verdict.Passed: report.Passed, verdict.Failed: report.Failed, verdict.Inconclusive: report.Skipped}
 	var all report.Checks
 	for i := range r.Steps {
 		s := &r.Steps[i]
@@ -69,14 +61,14 @@ func (r *Result) attachChecks(p *plan.Plan) {
 		for k := range s.Checks {
 			c := &s.Checks[k]
 			all = append(all, report.Check{
-				Step: step, Name: c.Kind + " " + c.Metric, Expected: c.Expected, Observed: c.Observed, Source: c.Note, State: states[c.Outcome],
+				Step: step, Name: c.Kind + " " + c.Metric, Expected: c.Expected, Observed: c.Observed, Source: c.Note, Outcome: c.Outcome,
 			})
 		}
 		switch {
 		case s.Outcome != verdict.WorstOf(s.Checks):
-			all = append(all, report.Check{Step: step, Name: "step " + string(s.Outcome), State: states[s.Outcome]})
+			all = append(all, report.Check{Step: step, Name: "step " + string(s.Outcome), Outcome: s.Outcome})
 		case len(s.Checks) == 0:
-			all = append(all, report.Check{Step: step, State: report.Passed})
+			all = append(all, report.Check{Step: step, Outcome: outcome.Passed})
 		}
 		planned := &p.Steps[i]
 		nameSaysAll := planned.Does.KeepsResponses && strings.HasPrefix(s.Name, string(planned.Action)+" ") // as "connect a" does
@@ -86,14 +78,11 @@ func (r *Result) attachChecks(p *plan.Plan) {
 	}
 	for i := len(r.Steps); i < len(p.Steps); i++ {
 		step := fmt.Sprintf("%d. %s", i+1, p.Steps[i].Name)
-		all = append(all, report.Check{Step: step, Name: "did not run", State: report.Skipped})
+		all = append(all, report.Check{Step: step, Name: "did not run", Outcome: outcome.Skipped})
 	}
 	report.Attach(all)
-	for _, what := range slices.Concat(r.WithoutEvidence(), r.Unchecked) {
+	for _, what := range r.Unchecked {
 		report.Attach(report.Unchecked(what))
-	}
-	if len(p.Checks()) == 0 && !p.RunsPrograms() {
-		report.Attach(report.Unchecked("the clients and brokers: no step has until or assert"))
 	}
 }
 
@@ -107,7 +96,7 @@ func (r *Result) attachNotes() {
 		all = append(all, "Observed: "+reach.String())
 	}
 	for i := range r.Steps {
-		if s := &r.Steps[i]; s.Outcome == verdict.Passed {
+		if s := &r.Steps[i]; s.Outcome == outcome.Passed {
 			for _, note := range s.Notes {
 				all = append(all, fmt.Sprintf("Step %d: %s", s.Number, note))
 			}

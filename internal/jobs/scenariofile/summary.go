@@ -7,36 +7,38 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/inputs"
-	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
-	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // Summary is a whole run of scenario files.
 type Summary struct {
-	Outcome   verdict.Outcome `json:"outcome"`
-	Seed      int64           `json:"seed"`
-	Scenarios []*Result       `json:"scenarios"`
+	outcome.Verdict
+
+	Seed      int64     `json:"seed"`
+	Scenarios []*Result `json:"scenarios"`
 	// Comparisons has a table for each file that ran with several values of a config or a variable.
 	Comparisons []report.Table `json:"comparisons,omitempty"`
 	// Skipped is what a directory has besides the scenarios.
 	Skipped []inputs.Skipped `json:"skipped,omitempty"`
+
+	hasProblems bool // the run as a whole had an error, or was interrupted
 }
 
 // Summarize joins the scenarios' results with the runner's report of their specs, and completes both. dir is the report's directory.
 func Summarize(scenarios []*Scenario, r *report.Report, dir string) *Summary {
-	s := &Summary{Outcome: verdict.Passed, Seed: r.Seed}
+	s := &Summary{Seed: r.Seed}
 	var targets []string
 	for _, scenario := range scenarios {
 		result := &scenario.Result
 		r.Specs = result.dropSkippedTwin(r.Specs)
 		if result.SpecIn(r.Specs) == nil { // after an interrupt
-			r.Specs = append(r.Specs, report.Spec{Suite: Suite, Name: report.Clean(result.Title()), Labels: []string{Suite}, State: report.Skipped})
+			r.Specs = append(r.Specs, report.Spec{Suite: Suite, Name: report.Clean(result.Title()), Labels: []string{Suite}, Outcome: outcome.Skipped})
 		}
 		spec := result.SpecIn(r.Specs)
 		result.join(spec, dir)
-		s.Scenarios, s.Outcome = append(s.Scenarios, result), condition.Worst(s.Outcome, result.Outcome)
+		s.Scenarios = append(s.Scenarios, result)
 		if !slices.Contains(targets, result.Target) {
 			targets = append(targets, result.Target)
 		}
@@ -49,14 +51,17 @@ func Summarize(scenarios []*Scenario, r *report.Report, dir string) *Summary {
 			spec.Tables = append(spec.Tables, table)
 		}
 	}
-	r.Target, r.Succeeded = strings.Join(targets, "; "), r.Succeeded && s.Outcome == verdict.Passed
-	r.Totals = report.Totals{Specs: len(r.Specs), Passed: r.Totals.Passed, Failed: len(r.Specs) - r.Totals.Passed}
+	r.Target = strings.Join(targets, "; ")
+	r.Conclude()
+	s.Verdict = r.Verdict
+	s.hasProblems = len(r.Problems) > 0
 	return s
 }
 
-// AllStepsPassed reports whether each scenario has passed, or is inconclusive only because it left something unchecked.
+// AllStepsPassed reports whether the run has passed, or is inconclusive only because scenarios left something unchecked.
 func (s *Summary) AllStepsPassed() bool {
-	return !slices.ContainsFunc(s.Scenarios, func(r *Result) bool { return r.Outcome != verdict.Passed && !r.isOnlyUnchecked })
+	hasOtherReason := func(r *Result) bool { return r.Outcome != outcome.Passed && !r.isOnlyUnchecked }
+	return !s.hasProblems && !slices.ContainsFunc(s.Scenarios, hasOtherReason)
 }
 
 // SpecIn returns the scenario's spec, or nil if it did not run. After [Summarize], each scenario has one.
@@ -69,18 +74,27 @@ func (r *Result) SpecIn(specs []report.Spec) *report.Spec {
 
 // join takes from a spec what happened outside the steps, and gives it the outcome and the place in the file. No spec stays skipped.
 func (r *Result) join(spec *report.Spec, dir string) {
-	if spec.State != report.Passed && (r.Outcome == verdict.Passed || r.Message == "") { // as when the lab could not be removed
-		r.Outcome, r.Message = verdict.Inconclusive, cmp.Or(spec.Message, "it did not run")
+	r.interrupted = spec.Outcome == outcome.Skipped
+	switch {
+	case spec.Outcome == outcome.Passed:
+	case r.Outcome == outcome.Passed || r.Message == "": // as when the lab could not be built or removed
+		r.Outcome, r.Message = outcome.Inconclusive, cmp.Or(spec.Message, "it did not run")
+	default:
+		for _, later := range spec.LaterFailures {
+			r.Message += "\nalso failed: " + later
+		}
 	}
-	if spec.State == report.Skipped { // as when it was interrupted
-		r.interrupted = true
-		spec.State, spec.Message = report.Failed, report.Clean(r.Message)
+	if r.interrupted {
+		spec.Message = report.Clean(r.Message)
 	}
-	spec.Inconclusive = spec.State == report.Failed && r.Outcome == verdict.Inconclusive
+	if r.interrupted || len(spec.LaterFailures) > 0 {
+		r.isOnlyUnchecked = false
+	}
+	spec.Outcome = r.Outcome
 	if r.Lab = spec.Lab; spec.Folder != "" {
 		r.Evidence = filepath.Join(dir, spec.Folder)
 	}
-	if spec.State == report.Failed && len(r.Steps) > 0 {
+	if spec.Outcome.IsProblem() && len(r.Steps) > 0 {
 		spec.Location = fmt.Sprintf("%s:%d", r.File, r.Steps[len(r.Steps)-1].Line)
 	}
 }
@@ -116,10 +130,10 @@ func overlay(runs []*Result, specs []report.Spec, table report.Table) report.Com
 			}
 		}
 		c.Timeline.Limits = append(c.Timeline.Limits, overlaidLimits(timelines, i, name)...)
-		if n := len(t.Steps); n > 0 && t.Steps[n-1].Failed {
+		if n := len(t.Steps); n > 0 && t.Steps[n-1].Outcome.IsProblem() {
 			s := t.Steps[n-1] // marked where the run ended, because its span would cover the other runs
 			end := fmt.Sprintf("run %d ends in step %d, %s", i+1, s.Number, s.Name)
-			c.Timeline.Steps = append(c.Timeline.Steps, report.Step{Name: end, At: s.Until, Failed: true, Inconclusive: s.Inconclusive})
+			c.Timeline.Steps = append(c.Timeline.Steps, report.Step{Name: end, At: s.Until, Outcome: s.Outcome})
 		}
 	}
 	return c

@@ -202,7 +202,7 @@ func (tl *timeline) markStep(ctx context.Context, began time.Time, tallies verdi
 	tl.sampleBrokers(ctx)
 	tl.steps = append(tl.steps, report.Step{
 		Number: step.Number, Name: step.Name, At: tl.At(began), Until: tl.At(time.Now()),
-		Failed: step.Outcome != verdict.Passed, Inconclusive: step.Outcome == verdict.Inconclusive,
+		Outcome: step.Outcome,
 	})
 	tl.publish()
 }

@@ -36,20 +36,6 @@ type Scenario struct {
 	Omitted int           `json:"omitted"` // how many more groups there are
 }
 
-// severity is 2 after a step that failed, 1 after an inconclusive one, and otherwise 0. s may be nil.
-func (s *Scenario) severity() int {
-	if s == nil || len(s.Ended) == 0 {
-		return 0
-	}
-	switch last := s.Ended[len(s.Ended)-1]; {
-	case last.Inconclusive:
-		return 1
-	case last.Failed:
-		return 2
-	}
-	return 0
-}
-
 // Group holds the state of a client group at one time.
 type Group struct {
 	Name  string `json:"name"`
@@ -96,14 +82,15 @@ type Counts struct {
 var current struct { //nolint:gochecknoglobals // Ginkgo allows only one run per process
 	mu    sync.Mutex // guards the fields below
 	state State
-	worst *Scenario
+	// scenarios has the latest progress of each scenario, by the name of its spec
+	scenarios map[string]*Scenario
 }
 
-// Failed returns the first scenario with a failed step, or else with an inconclusive one, or else nil.
-func Failed() *Scenario {
+// Latest returns how far the scenario of the spec with this name has come, or nil if it has not begun.
+func Latest(name string) *Scenario {
 	current.mu.Lock()
 	defer current.mu.Unlock()
-	return current.worst
+	return current.scenarios[name]
 }
 
 // Current returns the state now.
@@ -137,9 +124,11 @@ func SetWaiting(text string) {
 // SetScenario records how far the scenario in a lab has come.
 func SetScenario(lab string, scenario *Scenario) {
 	change(lab, func(s *State) {
-		if s.Scenario = scenario; scenario.severity() > current.worst.severity() {
-			current.worst = scenario
+		s.Scenario = scenario
+		if current.scenarios == nil {
+			current.scenarios = map[string]*Scenario{}
 		}
+		current.scenarios[report.Clean(scenario.Title)] = scenario
 	})
 }
 

@@ -43,7 +43,7 @@ type history struct {
 func (b *banner) add(u *update) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if u.Lab == "" && !u.Ended {
+	if u.Lab == "" && u.Ending == nil {
 		u.Scenario = nil // the note may already name the next one
 	}
 	if b.latest = u; u.Scenario == nil {
@@ -118,7 +118,7 @@ func (b *banner) chart() (template.HTML, error) {
 // running reports whether the first planned step of the scenario is under way.
 func (b *banner) running() bool {
 	s := b.latest.Scenario
-	return len(s.Planned) > 0 && b.latest.Lab != "" && !slices.ContainsFunc(s.Ended, func(s report.Step) bool { return s.Failed })
+	return len(s.Planned) > 0 && b.latest.Lab != "" && !slices.ContainsFunc(s.Ended, func(s report.Step) bool { return s.Outcome.IsProblem() })
 }
 
 // step is a line in the list of steps.
@@ -140,14 +140,7 @@ func (b *banner) steps() (all []step) {
 		return all
 	}
 	for _, ended := range s.Ended {
-		switch {
-		case ended.Inconclusive:
-			add(ended.Name, "skipped", "?")
-		case ended.Failed:
-			add(ended.Name, "failed", "✗")
-		default:
-			add(ended.Name, "passed", "✓")
-		}
+		add(ended.Name, string(ended.Outcome), ended.Outcome.Mark())
 	}
 	for i, name := range s.Planned {
 		if i == 0 && b.running() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -33,8 +34,12 @@ func TestALongRunKeepsItsEarlyPeaksAndGaps(t *testing.T) {
 
 func TestARunEndsWithItsFirstFailedScenario(t *testing.T) {
 	g, b := gomega.NewWithT(t), newBanner()
+	r := &report.Report{}
 	for _, step := range []report.Step{
-		{Name: "unsure", Failed: true, Inconclusive: true}, {Name: "bad", Failed: true}, {Name: "worse", Failed: true}, {Name: "good"},
+		{Name: "unsure", Outcome: outcome.Inconclusive},
+		{Name: "bad", Outcome: outcome.Failed},
+		{Name: "worse", Outcome: outcome.Failed},
+		{Name: "good", Outcome: outcome.Passed},
 	} {
 		down := labfeed.LabUp("lab")
 		labfeed.SetScenario("lab", &labfeed.Scenario{
@@ -42,10 +47,15 @@ func TestARunEndsWithItsFirstFailedScenario(t *testing.T) {
 		})
 		b.add(&update{State: labfeed.Current()})
 		down()
+		cause := "the " + step.Name + " cause"
+		r.Specs = append(r.Specs, report.Spec{
+			Name: step.Name + ".yaml", Outcome: step.Outcome, Message: "the " + step.Name + " <condition>\n" + cause, Causes: report.Causes{cause},
+		})
 	}
-	b.add(finalUpdate("a scenario failed"))
+	r.Conclude()
+	b.add(finalUpdate(r.Verdict, r))
 	page, err := b.Render(t.Context(), nil)
 	g.Expect(err).NotTo(gomega.HaveOccurred())
-	g.Expect(string(page)).To(gomega.MatchRegexp(`(?s)Scenario bad.yaml.*1\. bad.*<figure.*<span>bad</span>`))
+	g.Expect(string(page)).To(gomega.MatchRegexp(`(?s)verdict failed.*Scenario bad.yaml.*the bad cause.*<pre>the bad &lt;condition&gt;</pre>.*1\. bad.*<figure.*<span>bad</span>`))
 	g.Expect(string(page)).NotTo(gomega.MatchRegexp("good|worse|unsure"))
 }

@@ -23,8 +23,10 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile"
 	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
+	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 const (
@@ -43,10 +45,10 @@ type greeting struct {
 type update struct {
 	labfeed.State
 
-	Note  string   `json:"note"`  // the current spec, or how the run ended
-	Step  string   `json:"step"`  // the current step of a scenario file and its progress
-	Steps []string `json:"steps"` // the steps of the current spec so far
-	Ended bool     `json:"ended"`
+	Note   string   `json:"note"`   // the current spec, or the verdict
+	Step   string   `json:"step"`   // the current step of a scenario file and its progress
+	Steps  []string `json:"steps"`  // the steps of the current spec so far
+	Ending *ending  `json:"ending"` // nil until the run has ended
 }
 
 // Page is the run's handle on the child process that serves the page. It is safe for concurrent use.
@@ -122,24 +124,14 @@ func (p *Page) wait() error {
 // URL is the address of the page, with its token.
 func (p *Page) URL() string { return p.url }
 
-// Close sends the run's verdict to the child, which shows it briefly, and waits for the child to exit.
-func (p *Page) Close(verdict string) error {
+// Close sends the run's verdict to the child, which shows it briefly, and waits for the child to exit. The page explains
+// the verdict with a spec of r, which is nil if the run did not start.
+func (p *Page) Close(v outcome.Verdict, r *report.Report) error {
 	_ = p.pipe.SetWriteDeadline(time.Now().Add(childTimeout)) // cannot fail, because pipes support deadlines
 	close(p.stop)
 	p.sending.Wait()
-	_ = json.NewEncoder(p.pipe).Encode(finalUpdate(verdict)) //nolint:errchkjson // if the child has died, p.wait reports it
+	_ = json.NewEncoder(p.pipe).Encode(finalUpdate(v, r)) //nolint:errchkjson // if the child has died, p.wait reports it
 	return p.wait()
-}
-
-// finalUpdate returns the update that ends the page. It shows the scenario that caused the verdict, or else the last
-// scenario.
-func finalUpdate(verdict string) *update {
-	u := &update{State: labfeed.Current(), Note: "The run has ended: " + verdict, Ended: true}
-	u.Scenario = cmp.Or(labfeed.Failed(), u.Scenario)
-	if u.Scenario != nil {
-		u.Step = "Scenario " + u.Scenario.Title
-	}
-	return u
 }
 
 // sendUpdates writes the run's progress to the child at every updateInterval, until Close is called or a write fails.

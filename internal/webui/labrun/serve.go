@@ -39,7 +39,7 @@ func Serve(ctx context.Context, address string, in io.Reader, out io.Writer) err
 			return nil // the input ended without a final update, so the run was killed
 		}
 		runBanner.add(u)
-		if u.Ended {
+		if u.Ending != nil {
 			server.Show(webui.Target{Title: "brokerlab run", Banner: runBanner})
 			select {
 			case <-time.After(lingerTime):

@@ -11,8 +11,8 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
-	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/runner"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -52,9 +52,8 @@ func TestOnFullCPUsATimeoutIsInconclusiveAndAWrongAnswerFails(t *testing.T) {
 	g := NewWithT(t)
 	r, err := runner.Run(runner.Options{Out: io.Discard})
 	g.Expect(err).NotTo(HaveOccurred())
-	g.Expect(r.Specs).To(HaveEach(HaveField("State", report.Failed)))
 	g.Expect(r.Specs).To(ConsistOf(
-		And(HaveField("Inconclusive", true), HaveField("Message", ContainSubstring("spinning"))),
-		And(HaveField("Inconclusive", false), HaveField("Message", ContainSubstring("denied"))),
+		And(HaveField("Outcome", outcome.Inconclusive), HaveField("Message", ContainSubstring("spinning"))),
+		And(HaveField("Outcome", outcome.Failed), HaveField("Message", ContainSubstring("denied"))),
 	))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/kafka/aclneeds"
@@ -24,7 +25,7 @@ func matrixPage(s *aclsource.Setup, o audit.MatrixOptions) ([]byte, error) {
 	m := newMatrixGrid(policy, o.Before44)
 	grid := m.grid(sheets, o.Want)
 	page := report.Page{
-		Title: "ACL matrix" + selectionText(o.Want), Verdict: matrixVerdict(grid.ACLs),
+		Title: "ACL matrix" + selectionText(o.Want), Header: matrixHeader(grid.ACLs),
 		Lead: []string{"ACLs of " + s.From, "Computed from the ACLs. No request was sent to test a decision; brokerlab check does that."},
 	}
 	if len(s.Warnings) > 0 {
@@ -63,8 +64,8 @@ func selectionText(want audit.Want) string {
 	return text
 }
 
-// matrixVerdict counts the ACLs without effect. A matrix tests no expectation, so it neither passes nor fails.
-func matrixVerdict(acls []report.GridACL) *report.Verdict {
+// matrixHeader counts the ACLs without effect. A matrix tests no expectation, so it neither passes nor fails.
+func matrixHeader(acls []report.GridACL) *report.Header {
 	idle := 0
 	for _, one := range acls {
 		if one.Gap != "" {
@@ -73,9 +74,9 @@ func matrixVerdict(acls []report.GridACL) *report.Verdict {
 	}
 	switch {
 	case len(acls) == 0:
-		return &report.Verdict{Text: "No ACL applies here."}
+		return &report.Header{Text: "No ACL applies here."}
 	case idle == 0:
-		return &report.Verdict{Text: textfmt.Plural(len(acls), "ACL") + ": each decides at least one cell."}
+		return &report.Header{Text: textfmt.Plural(len(acls), "ACL") + ": each decides at least one cell."}
 	}
-	return &report.Verdict{State: report.Skipped, Text: fmt.Sprintf("%s, %d of them without effect in this matrix.", textfmt.Plural(len(acls), "ACL"), idle)}
+	return &report.Header{Tone: outcome.Skipped, Text: fmt.Sprintf("%s, %d of them without effect in this matrix.", textfmt.Plural(len(acls), "ACL"), idle)}
 }

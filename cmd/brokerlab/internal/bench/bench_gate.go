@@ -3,7 +3,6 @@
 package bench
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -55,8 +54,8 @@ func (o *benchGate) checkGateFlags() error {
 	return nil
 }
 
-// runGated calls run, writes JUnit however that ends, and returns the gate's exit status.
-func (o *benchGate) runGated(env cli.Env, run func() error) error {
+// runGated calls run, writes JUnit and the page however that ends, and ends the command with the gate's verdict.
+func (o *benchOptions) runGated(env cli.Env, run func() error) error {
 	// Written first, so that a bad path is found at once and a run that is killed leaves no earlier result behind.
 	pending := &benchgate.Report{}
 	pending.Abort(errors.New("it is still running, or was killed"))
@@ -73,11 +72,20 @@ func (o *benchGate) runGated(env cli.Env, run func() error) error {
 		}
 		err = explained(run())
 	}
-	final := cmp.Or(o.checked, &benchgate.Report{})
-	if err != nil {
-		final.Abort(err)
+	if o.checked == nil { // no run got as far as its checks
+		o.checked = &benchgate.Report{}
+		o.abortGate(err)
+		err = errors.Join(err, o.writeReport(nil))
 	}
-	return cli.Verdict(final.Outcome, errors.Join(err, o.writeJUnit(final)))
+	o.abortGate(err)
+	return cli.Conclude(env, o.checked.WithError(o.writeJUnit(o.checked)))
+}
+
+// abortGate records why the benchmark did not complete. It does nothing if err is nil, or if there are no checks.
+func (o *benchGate) abortGate(err error) {
+	if o.checked != nil && err != nil {
+		o.checked.Abort(explained(err))
+	}
 }
 
 // explained gives a text to the bare exit status of an interrupted run.

@@ -118,14 +118,16 @@ func (o *benchOptions) finish(env cli.Env, runs, others []connbench.Named, failu
 		if base := o.gate.Baseline(); base != nil { // first, so that ratios are relative to it
 			all = slices.Insert(all, 0, connbench.Named{Name: runName(o.options.Baseline, all), Result: base})
 		}
-		if failure != nil {
-			o.checked.Abort(explained(failure))
-		}
+		failure = explained(failure)
 	}
-	saved := o.saveRuns(runs)
+	// Each output has the errors of those before it.
+	failure = errors.Join(failure, o.saveRuns(runs))
+	o.abortGate(failure)
 	reported := o.writeReport(all)
+	failure = errors.Join(failure, reported)
+	o.abortGate(failure)
 	if o.format == cli.FormatJSON {
-		return errors.Join(failure, saved, reported, o.printJSON(env, runs, all))
+		return errors.Join(failure, o.printJSON(env, runs, all))
 	}
 	var text strings.Builder
 	printed := o.printText(&text, runs, all)
@@ -137,7 +139,7 @@ func (o *benchOptions) finish(env cli.Env, runs, others []connbench.Named, failu
 		printChecks(&text, o.checked, len(runs) > 1)
 	}
 	_, err := env.Stdout.Write([]byte(text.String()))
-	return errors.Join(failure, saved, reported, printed, err)
+	return errors.Join(failure, printed, err)
 }
 
 func (o *benchOptions) saveRuns(runs []connbench.Named) error {
@@ -164,7 +166,10 @@ func (o *benchOptions) writeReport(all []connbench.Named) error {
 	if o.report == "" {
 		return nil
 	}
-	page := connbench.Page(all)
+	page := &report.Page{Title: "Connections"}
+	if len(all) > 0 {
+		page = connbench.Page(all)
+	}
 	if o.checked != nil {
 		o.checked.AddTo(page)
 	}

@@ -3,8 +3,10 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 // Exit statuses. A command's help lists those that it uses.
@@ -60,4 +62,17 @@ func Verdict(o outcome.Outcome, err error) error {
 		return NotRun(err)
 	}
 	return nil
+}
+
+// Conclude ends a command with its verdict. It prints that as the last line, and returns the exit status. The line goes to
+// standard error, so it is the same with JSON output.
+func Conclude(env Env, v outcome.Verdict) error {
+	if strings.Contains(v.Reason, "\n") {
+		fmt.Fprintf(env.Stderr, "brokerlab: %s\n", textfmt.ShownLines(v.Reason))
+	}
+	fmt.Fprintf(env.Stderr, "brokerlab: %s\n", textfmt.ShownLines(v.Line()))
+	if v.Degraded {
+		return &ExitError{Code: StatusDegraded}
+	}
+	return Verdict(v.Outcome, nil)
 }

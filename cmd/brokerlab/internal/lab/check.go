@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,7 +14,6 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
-	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/templab"
@@ -94,26 +92,23 @@ exercised, or the cluster that the lab reproduces has no authorizer.`,
 
 func (o *checkOptions) run(ctx context.Context, env cli.Env, path string) error {
 	run := &reproduce.Run{File: path, Started: time.Now(), RequireCoverage: o.requireCoverage, OnCluster: o.Servers != ""}
-	err := o.check(ctx, env, run)
-	if err == nil {
-		err = o.print(env.Stdout, run)
+	if o.reportDir != "" {
+		cli.WarnOfHTMLReportDir(env.Stderr, o.reportDir)
+		o.reportDir = outfile.Joinable(o.reportDir)
+		if err := report.Reset(o.reportDir); err != nil {
+			return cli.NotRun(err)
+		}
 	}
-	if err == nil {
-		err = o.verdict(run)
+	file, book, err := o.open(ctx, env, path)
+	if err != nil {
+		return cli.DefaultStatus(cli.StatusNotRun, err)
 	}
-	return cli.DefaultStatus(cli.StatusNotRun, err)
-}
-
-// verdict returns why a run does not pass, or nil. That error is printed last, so it ends with the run's warning.
-func (o *checkOptions) verdict(run *reproduce.Run) error {
-	err := run.Inconclusive()
-	if n := reproduce.Tally(run.Results)[reproduce.Mismatch]; n > 0 {
-		err = cli.Failed(fmt.Errorf("%s of %d not as expected", textfmt.Plural(n, "decision"), len(run.Results)))
+	run.Unchecked = o.unchecked
+	o.check(ctx, env, run, file, book)
+	if err := o.writeReport(run); err != nil {
+		run.Err = errors.Join(run.Err, err)
 	}
-	if _, warning := o.notes(run); err != nil && warning != "" {
-		return fmt.Errorf("%w\n%s", err, strings.TrimSpace(warning))
-	}
-	return err
+	return cli.Conclude(env, run.Verdict().WithError(o.print(env.Stdout, run)))
 }
 
 // notes is [splitNotes] for a run. The check of a cluster has no lab to warn about.
@@ -124,40 +119,28 @@ func (o *checkOptions) notes(run *reproduce.Run) (notes []string, warning string
 	return splitNotes(run.Notes)
 }
 
-// check fills in the run and writes its report.
-func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Run) error {
-	if o.reportDir != "" {
-		cli.WarnOfHTMLReportDir(env.Stderr, o.reportDir)
-		o.reportDir = outfile.Joinable(o.reportDir)
-		if err := report.Reset(o.reportDir); err != nil {
-			return err
-		}
-	}
-	file, book, err := o.open(ctx, env, run.File)
-	if err != nil {
-		return err
-	}
+// check fills in the run.
+func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Run, file *topology.Lab, book *reproduce.Book) {
 	p := cli.NewProgress(env.Stderr)
 	defer p.Stop()
 	tell := func(done, of int) { p.Set(fmt.Sprintf("%d of %d decisions checked", done, of)) }
 	if o.Servers != "" {
 		run.Target = "the cluster at " + o.Servers
-		run.Results, err = o.checkCluster(ctx, env, book, tell)
+		run.Results, run.Err = o.checkCluster(ctx, env, book, tell)
 	} else {
 		run.Target = stage.Product{Kafka: book.Node.Version}.Title()
-		run.Results, err = o.checkLab(ctx, file, book, p, tell)
-	}
-	if err != nil {
-		return err
+		run.Results, run.Err = o.checkLab(ctx, file, book, p, tell)
 	}
 	run.Coverage, run.Notes = book.Coverage(run.Results), slices.Concat(file.Notes, book.Notes())
 	for _, line := range o.unchecked {
 		run.Notes = append(run.Notes, "not checked: "+line)
 	}
+}
+
+func (o *checkOptions) writeReport(run *reproduce.Run) error {
 	if o.reportDir == "" {
 		return nil
 	}
-	p.Set("writing the report")
 	reported := *run
 	if len(o.replaced) > 0 {
 		reported.Notes = append(slices.Clone(run.Notes), "replaced by the lab: "+o.replaced.String())

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )
@@ -13,7 +14,7 @@ import (
 func TestCheckEndsWithTheWarningThatTheSourceIgnoresACLs(t *testing.T) {
 	for exercised := range 2 {
 		run := &reproduce.Run{
-			Results:  []reproduce.Result{{Outcome: reproduce.Kept}},
+			Results:  []reproduce.Result{{Outcome: outcome.Passed}},
 			Coverage: reproduce.Coverage{ACLs: 1, Exercised: exercised},
 			Notes:    []string{serverconfig.IgnoredACLs, "another note"},
 		}
@@ -22,13 +23,12 @@ func TestCheckEndsWithTheWarningThatTheSourceIgnoresACLs(t *testing.T) {
 		if err := o.print(&out, run); err != nil || !strings.HasSuffix(out.String(), serverconfig.IgnoredACLs+"\n") {
 			t.Errorf("print = %v, %s, want the warning last", err, &out)
 		}
-		err := o.verdict(run)
-		if err == nil || !strings.HasSuffix(err.Error(), serverconfig.IgnoredACLs) {
-			t.Errorf("with %s, verdict = %v, want no pass, and the warning last", run.Coverage, err)
+		if v := run.Verdict(); v.Outcome != outcome.Inconclusive {
+			t.Errorf("with %s, Verdict() = %+v, want it inconclusive", run.Coverage, v)
 		}
 		run.OnCluster = true
-		if err := run.Inconclusive(); (err == nil) != (exercised == 1) {
-			t.Errorf("on a cluster with %s, Inconclusive() = %v, want the note not to count", run.Coverage, err)
+		if v := run.Verdict(); (v.Outcome == outcome.Passed) != (exercised == 1) {
+			t.Errorf("on a cluster with %s, Verdict() = %+v, want the note not to count", run.Coverage, v)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
@@ -26,18 +27,26 @@ const briefly = 20
 
 // print writes the run as JSON, or its decisions, failures and summary.
 func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
-	n := reproduce.Tally(run.Results)
 	if o.format == cli.FormatJSON {
+		totals := map[string]int{}
+		for ended, n := range reproduce.Tally(run.Results) {
+			totals[reproduce.JSONName(ended)] = n
+		}
 		return cli.PrintJSON(w, struct {
-			File      string                    `json:"file"`
-			Target    string                    `json:"target"`
-			Results   []reproduce.Result        `json:"results"`
-			Totals    map[reproduce.Outcome]int `json:"totals"`
-			Coverage  reproduce.Coverage        `json:"coverage"`
-			Notes     []string                  `json:"notes,omitempty"`
-			Replaced  labconfig.Replacements    `json:"replaced,omitempty"`
-			Unchecked []string                  `json:"unchecked,omitempty"`
-		}{run.File, run.Target, run.Results, n, run.Coverage, run.Notes, o.replaced, o.unchecked})
+			outcome.Verdict
+
+			File      string                 `json:"file"`
+			Target    string                 `json:"target"`
+			Results   []reproduce.Result     `json:"results"`
+			Totals    map[string]int         `json:"totals"`
+			Coverage  reproduce.Coverage     `json:"coverage"`
+			Notes     []string               `json:"notes,omitempty"`
+			Replaced  labconfig.Replacements `json:"replaced,omitempty"`
+			Unchecked []string               `json:"unchecked,omitempty"`
+		}{run.Verdict(), run.File, run.Target, run.Results, totals, run.Coverage, run.Notes, o.replaced, run.Unchecked})
+	}
+	if len(run.Results) == 0 {
+		return nil // the verdict says why
 	}
 	text, most := bufio.NewWriter(w), briefly
 	if o.details {
@@ -60,17 +69,8 @@ func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
 		fmt.Fprintln(text)
 		addNotes(text, notes)
 	}
-	parts := []string{fmt.Sprintf("%d as expected", n[reproduce.Kept])}
-	for _, p := range []struct {
-		outcome reproduce.Outcome
-		text    string
-	}{{reproduce.Mismatch, "NOT as expected"}, {reproduce.Unproven, "not checked"}, {reproduce.Failed, "inconclusive"}} {
-		if n[p.outcome] > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", n[p.outcome], p.text))
-		}
-	}
 	fmt.Fprintf(text, "\n%s in %.1f s: %s\n%s on %s\n", textfmt.Plural(len(run.Results), "decision"), time.Since(run.Started).Seconds(),
-		strings.Join(parts, ", "), run.Coverage, run.Target)
+		run.Counts(), run.Coverage, run.Target)
 	if o.reportDir != "" {
 		fmt.Fprintf(text, "report: %s\n", filepath.Join(o.reportDir, report.HTMLFile))
 	}
@@ -139,7 +139,7 @@ func addFailures(w io.Writer, run *reproduce.Run, most int) {
 	failures := 0
 	for i := range run.Results {
 		r := &run.Results[i]
-		if r.Outcome != reproduce.Mismatch && r.Outcome != reproduce.Failed {
+		if !r.Outcome.IsProblem() {
 			continue
 		}
 		failures++
@@ -157,7 +157,6 @@ func addFailures(w io.Writer, run *reproduce.Run, most int) {
 
 // addResults writes a table for each principal and address. To save width, file names leave out dir.
 func addResults(w io.Writer, results []reproduce.Result, dir string) {
-	mark := map[reproduce.Outcome]string{reproduce.Kept: "✓", reproduce.Mismatch: "✗", reproduce.Unproven: "–", reproduce.Failed: "!"}
 	const resourceWidth, operationWidth = 26, 16
 	sorted := make([]*reproduce.Result, len(results))
 	for i := range results {
@@ -178,11 +177,11 @@ func addResults(w io.Writer, results []reproduce.Result, dir string) {
 			fmt.Fprintf(w, "  %-*s %-*s %-8s %-8s %s\n", resourceWidth, "RESOURCE", operationWidth, "OPERATION", "EXPECTED", "SEEN", "DECIDED BY")
 		}
 		rule := strings.TrimPrefix(r.DecidedBy(), dir)
-		if r.Outcome == reproduce.Unproven {
+		if r.Outcome == outcome.Skipped {
 			rule = "not checked: " + r.Why
 		}
 		resource := textfmt.Pad(textfmt.Truncate(textfmt.Printable(r.Resource), resourceWidth), resourceWidth)
-		line := fmt.Sprintf("%s %s %-*s %-8s %-8s %s", mark[r.Outcome], resource, operationWidth, r.Operation,
+		line := fmt.Sprintf("%s %s %-*s %-8s %-8s %s", r.Outcome.Mark(), resource, operationWidth, r.Operation,
 			r.Expected, cmp.Or(r.Seen, "–"), textfmt.Printable(rule))
 		fmt.Fprintln(w, textfmt.Truncate(line, cli.SummaryWidth))
 	}

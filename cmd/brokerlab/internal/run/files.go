@@ -16,10 +16,10 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/inputs"
-	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -34,27 +34,16 @@ func isFile(arg string) bool {
 	return strings.ContainsAny(arg, "./") || inputs.IsDirectory(arg) && !slices.Contains(runner.Suites(), arg)
 }
 
-// runFiles runs scenario files. Its exit status is 1 if one failed, and 2 for anything else that is not a pass.
-func runFiles(ctx context.Context, env cli.Env, files []string, o *runOptions, flags *pflag.FlagSet) error {
-	outcome, err := o.runFiles(ctx, env, files, flags)
-	if err != nil {
-		return cli.NotRun(err)
-	}
-	return cli.Verdict(outcome, map[verdict.Outcome]error{
-		verdict.Failed:       errors.New("a scenario failed"),
-		verdict.Inconclusive: errors.New("a scenario is inconclusive, for the reason above"),
-	}[outcome])
-}
-
-func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, flags *pflag.FlagSet) (verdict.Outcome, error) {
+// runFiles runs scenario files, and returns an error that determines the exit status.
+func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, flags *pflag.FlagSet) error {
 	options, err := o.runnerOptions([]string{scenariofile.Suite}, io.Discard)
 	err = errors.Join(err, o.checkFileFlags(files, flags))
 	if err != nil {
-		return "", err
+		return err
 	}
 	err = o.check(ctx, options.Target)
 	if err != nil {
-		return "", err
+		return err
 	}
 	var target *stage.Product
 	if flags.Changed("target") {
@@ -62,52 +51,52 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	}
 	files, skipped, err := findFiles(files)
 	if err != nil {
-		return "", err
+		return err
 	}
 	scenarios, err := o.load(env, files, target) //nolint:contextcheck // loading and validating the files does not use the network
 	if err != nil {
-		return "", err
+		return err
 	}
-	if err = netlab.Privileges(); err == nil {
-		err = o.ui.start(ctx, env)
-	}
+	err = netlab.Privileges()
 	if err != nil {
-		return "", err
+		return err
 	}
-	release, err := prepare(ctx, env)
+	r, err := o.execute(ctx, env, func() (*report.Report, error) {
+		p := &stepPrinter{out: env.Stdout, status: env.Stderr}
+		if o.format == cli.FormatJSON {
+			p.out = env.Stderr
+		}
+		defer p.pause()
+		defer memory.Watch(ctx, memory.Clients)()
+		scenariofile.Register(scenarios, o.ui.page.Watch(p)) //nolint:contextcheck // each spec has its own context
+		return runner.Run(options)
+	})
 	if err != nil {
-		return "", err
-	}
-	defer release() //nolint:errcheck // a failed cleanup does not change the result of the run
-	p := &stepPrinter{out: env.Stdout, status: env.Stderr}
-	if o.format == cli.FormatJSON {
-		p.out = env.Stderr
-	}
-	defer memory.Watch(ctx, memory.Clients)()
-	scenariofile.Register(scenarios, o.ui.page.Watch(p)) //nolint:contextcheck // each spec has its own context
-	r, err := runner.Run(options)
-	p.pause()
-	if err != nil {
-		return "", err
+		return err
 	}
 	summary := scenariofile.Summarize(scenarios, r, o.reportDir)
 	summary.Skipped = skipped
+	return o.finishFiles(env, summary, r, flags)
+}
+
+// finishFiles writes the report, prints the results, and ends the command with the verdict.
+func (o *runOptions) finishFiles(env cli.Env, summary *scenariofile.Summary, r *report.Report, flags *pflag.FlagSet) error {
 	for _, result := range summary.Scenarios {
-		if spec := result.SpecIn(r.Specs); spec != nil && result.Outcome != verdict.Passed {
-			spec.Rerun = o.rerunFile(result, r, flags)
+		if result.Outcome != outcome.Passed {
+			result.SpecIn(r.Specs).Rerun = o.rerunFile(result, r, flags)
 		}
 	}
-	err = o.printResults(env.Stdout, summary, r)
-	if o.reportDir != "" {
-		err = errors.Join(err, summary.WriteReport(r, o.reportDir))
+	var writeErr error
+	if o.reportDir != "" { // first, because printing fails after the terminal has closed
+		writeErr = summary.WriteReport(r, o.reportDir)
 	}
-	if interrupted := runner.Verdict(r); errors.Is(interrupted, runner.ErrInterrupted) {
-		return "", interrupted
+	summary.Verdict = summary.WithError(writeErr)
+	printErr := o.printResults(env.Stdout, summary, r)
+	status := o.conclude(env, summary.WithError(printErr), r)
+	if !o.strict && summary.AllStepsPassed() && errors.Join(writeErr, printErr) == nil {
+		return nil
 	}
-	if !o.strict && summary.AllStepsPassed() {
-		return verdict.Passed, err
-	}
-	return summary.Outcome, err
+	return status
 }
 
 func (o *runOptions) checkFileFlags(files []string, flags *pflag.FlagSet) error {

@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile"
-	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -69,36 +69,19 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 		text.WriteString("\n" + t.Name + "\n")
 		_ = textfmt.PrintTable(&text, append([][]string{t.Columns}, t.Rows...), 0) // a builder never fails
 	}
-	counts, unchecked := map[verdict.Outcome]int{}, 0
 	for _, result := range summary.Scenarios {
-		counts[result.Outcome]++
-		unchecked += len(result.WithoutEvidence())
-		if result.Outcome == verdict.Passed {
+		if result.Outcome == outcome.Passed {
 			addReach(&text, result)
-			addNotChecked(&text, result)
-			addDifferences(&text, result)
-			text.WriteString(result.IdleListeners.Edits())
-			continue
-		}
-		fmt.Fprintf(&text, "\n%s: %s\n", strings.ToUpper(string(result.Outcome)), textfmt.Printable(result.Title()))
-		addMessage(&text, result)
-		addPointers(&text, result)
-		if spec := result.SpecIn(r.Specs); spec != nil {
-			text.WriteString("  run it again: " + spec.Rerun + "\n")
+		} else {
+			fmt.Fprintf(&text, "\n%s: %s\n", strings.ToUpper(string(result.Outcome)), textfmt.Printable(result.Title()))
+			addMessage(&text, result)
+			addPointers(&text, result)
+			text.WriteString("  run it again: " + result.SpecIn(r.Specs).Rerun + "\n")
 		}
 		addDifferences(&text, result)
 		text.WriteString(result.IdleListeners.Edits())
 	}
-	parts := []string{fmt.Sprintf("%d passed", counts[verdict.Passed])}
-	for _, outcome := range []verdict.Outcome{verdict.Failed, verdict.Inconclusive} {
-		if counts[outcome] > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", counts[outcome], strings.ToUpper(string(outcome))))
-		}
-	}
-	fmt.Fprintf(&text, "\n%s in %.0f s: %s (seed %d)\n", textfmt.Plural(len(summary.Scenarios), "scenario"), r.Seconds, strings.Join(parts, ", "), r.Seed)
-	if unchecked > 0 {
-		fmt.Fprintf(&text, "not checked: %s without evidence (marked ?)\n", textfmt.Plural(unchecked, "condition"))
-	}
+	fmt.Fprintf(&text, "\n%s (seed %d)\n", totals(r), r.Seed)
 	for _, skipped := range summary.Skipped {
 		text.WriteString("skipped " + textfmt.Printable(skipped.String()) + "\n")
 	}
@@ -109,7 +92,8 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 	return err
 }
 
-// addMessage says why a scenario did not pass. Conditions and the lines of logs stay on one line each.
+// addMessage says why a scenario did not pass. Only findings are wrapped: conditions, what was not checked and the
+// lines of logs stay on one line each, so that they can be pasted.
 func addMessage(text *strings.Builder, result *scenariofile.Result) {
 	var causes []string
 	if n := len(result.Steps); n > 0 {
@@ -136,17 +120,6 @@ func addReach(text *strings.Builder, result *scenariofile.Result) {
 	}
 }
 
-// addNotChecked lists what a scenario that passed has not checked.
-func addNotChecked(text *strings.Builder, result *scenariofile.Result) {
-	if len(result.Unchecked) == 0 {
-		return
-	}
-	fmt.Fprintf(text, "\nNOT CHECKED in %s:\n", textfmt.Printable(result.Title()))
-	for _, line := range result.Unchecked {
-		_ = textfmt.PrintHanging(text, "  ", textfmt.Printable(line)) // a builder never fails
-	}
-}
-
 // addDifferences says how to accept what differs in the config-files. It first lists that, unless it was listed as unchecked.
 func addDifferences(text *strings.Builder, result *scenariofile.Result) {
 	if len(result.Differences) == 0 {
@@ -158,7 +131,7 @@ func addDifferences(text *strings.Builder, result *scenariofile.Result) {
 			text.WriteString(textfmt.Hanging("  ", textfmt.Printable(line)))
 		}
 	}
-	if result.Outcome == verdict.Failed || len(result.Mistakes) > 0 {
+	if result.Outcome == outcome.Failed || len(result.Mistakes) > 0 {
 		text.WriteString("\nCorrect the failure or mistake first: accepting a value does not clear it.")
 	}
 	text.WriteString("\n" + result.Differences.Edits())

@@ -3,8 +3,8 @@
 package run
 
 import (
+	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -15,39 +15,26 @@ import (
 // implements returns all values of --implements as one list.
 func (o *runOptions) implements() string { return strings.Join(o.kips, ",") }
 
-// untestedKIPs returns a note for each KIP among the selected names that the target is not known to have. Some specs of
-// such a KIP pass all the same, because they test what Kafka has without it.
-func untestedKIPs(target stage.Product, selected []string) []string {
+// checkKIPs refuses each KIP among the selected names that the target is not known to have. Some specs of such a KIP
+// would pass all the same, because they test what Kafka has without it.
+func checkKIPs(target stage.Product, selected []string) error {
 	features := map[string]stage.Ability{
 		kip.TLSLimit: stage.MaxSSL, kip.CIDRACLs: stage.Ranges, kip.ConfigPush: stage.ConfigPush, kip.Listing: stage.Listing,
 	}
-	var notes []string
+	var problems []error
 	for _, label := range kip.Labels() {
 		isSelected := slices.ContainsFunc(selected, func(name string) bool { return strings.EqualFold(name, label) })
 		if !isSelected || target.Lacks(stage.Needs(features[label])) == "" {
 			continue
 		}
-		advice := "If it has that KIP, add --implements " + label
+		advice := "if this build has it, add --implements " + label
 		switch label {
 		case kip.Listing:
 			advice += "=KEY"
 		case kip.ConfigPush:
-			advice = "--implements cannot test that KIP"
+			advice = "only brokerlab's broker can show that KIP, so leave out --target"
 		}
-		notes = append(notes, fmt.Sprintf("The target's own %s was not checked. %s.", strings.ToUpper(label), advice))
+		problems = append(problems, fmt.Errorf("%s does not have %s: %s", target.Title(), strings.ToUpper(label), advice))
 	}
-	return notes
-}
-
-// endWithNotes makes the notes the last lines of a run. An error is printed last, so it takes them.
-func endWithNotes(w io.Writer, verdict error, notes []string) error {
-	if len(notes) == 0 {
-		return verdict
-	}
-	text := strings.Join(notes, "\n")
-	if verdict != nil {
-		return fmt.Errorf("%w\n%s", verdict, text)
-	}
-	_, err := fmt.Fprintln(w, text)
-	return err
+	return errors.Join(problems...)
 }

@@ -1,33 +1,29 @@
 package run
 
 import (
-	"errors"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/scenarios/runner"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-func TestARunEndsWithTheKIPsThatTheTargetIsNotKnownToHave(t *testing.T) {
+func TestTheKIPsThatTheTargetIsNotKnownToHaveAreRefused(t *testing.T) {
 	all := []string{"KIP-1015", "kip-1276", "kip-1324", "kip-1329", "limits"}
-	for target, want := range map[stage.Product]int{
-		{}:               0,
-		{Kafka: "4.4.0"}: 3,
-		{Kafka: "4.3.0"}: 4,
-		{Kafka: "4.4.0", Implements: "kip-1015,kip-1329=95"}: 1,
+	for target, want := range map[stage.Product][]string{
+		{}:               nil,
+		{Kafka: "4.4.0"}: {"KIP-1015", "KIP-1324", "KIP-1329"},
+		{Kafka: "4.3.0"}: {"KIP-1015", "KIP-1276", "KIP-1324", "KIP-1329"},
+		{Kafka: "4.4.0", Implements: "kip-1015,kip-1329=95"}: {"KIP-1324"},
 	} {
-		notes := untestedKIPs(target, all)
-		if len(notes) != want {
-			t.Errorf("untestedKIPs(%+v) = %q, want %d notes", target, notes, want)
+		var refused []string
+		for _, name := range all {
+			if checkKIPs(target, []string{"acl", name}) != nil {
+				refused = append(refused, strings.ToUpper(name))
+			}
 		}
-		var out strings.Builder
-		if err := endWithNotes(&out, nil, notes); err != nil || strings.Count(out.String(), "--implements") != want {
-			t.Errorf("a run that passed ends with %q and %v, want %d notes and no error", out.String(), err, want)
-		}
-		err := endWithNotes(&out, runner.ErrNothingTried, notes)
-		if !errors.Is(err, runner.ErrNothingTried) || strings.Count(err.Error(), "--implements") != want {
-			t.Errorf("a run that tried nothing ends with %v, want its error and %d notes", err, want)
+		if !slices.Equal(refused, want) {
+			t.Errorf("checkKIPs(%+v) refuses %q, want %q", target, refused, want)
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	_ "github.com/brokerlab/brokerlab/scenarios/accounting" // registers its specs
@@ -108,10 +109,10 @@ Large fleets are split over local processes. With --workers they are split over 
 instead. Those must run as root on this machine, to enter the labs' network namespaces, and at least one must be waiting when
 the run starts. If a worker dies, the spec fails and names it.
 
-Exit status for suites: 0 no spec failed and at least one passed; 1 a spec failed; 2 every spec was skipped, the machine
-could not build a lab or was too small for a spec, or the run was interrupted; 3 specs passed and none failed, but some
-were skipped because a kernel feature is missing or needs root. For files: 0 all passed; 1 one
-failed; 2 one is invalid or inconclusive, as when something is not checked.`,
+The last line has the verdict and its reason. Exit status for suites: 0 no spec failed and at least one passed; 1 a spec
+failed; 2 every spec was skipped, the target lacks a KIP that the command names, the machine could not build a lab or was too
+small for a spec, or the run was interrupted; 3 specs passed and none failed, but some were skipped because a kernel feature is
+missing or needs root. For files: 0 all passed; 1 one failed; 2 one is invalid or inconclusive, as when something is not checked.`,
 		Example: `  # Write a gate, a scenario for your broker's config, and run it after each change
   brokerlab lab init --properties server.properties -o gate.yaml
   brokerlab run gate.yaml
@@ -126,7 +127,7 @@ failed; 2 one is invalid or inconclusive, as when something is not checked.`,
   sudo brokerlab run kip-1015
   sudo brokerlab run listing --scale 0.1 --ui
   sudo brokerlab run --shard 1/4 --report report --pcap`,
-		RunE: func(c *cobra.Command, suites []string) (err error) {
+		RunE: func(c *cobra.Command, suites []string) error {
 			if o.ui.serve {
 				return o.ui.servePage(c.Context(), env)
 			}
@@ -136,7 +137,6 @@ failed; 2 one is invalid or inconclusive, as when something is not checked.`,
 			if invalid := o.setWait(c.Flags()); invalid != nil {
 				return invalid
 			}
-			defer func() { o.ui.end(env, err) }()
 			if c.Flags().Changed("focus") && strings.TrimSpace(o.focus) == "" {
 				return cli.Usage("--focus is empty: give part of a spec's name, as --list prints it")
 			}
@@ -146,7 +146,7 @@ failed; 2 one is invalid or inconclusive, as when something is not checked.`,
 			cli.WarnOfHTMLReportDir(env.Stderr, o.reportDir)
 			o.reportDir = outfile.Joinable(o.reportDir)
 			if slices.ContainsFunc(suites, isFile) {
-				return runFiles(c.Context(), env, suites, &o, c.Flags())
+				return cli.DefaultStatus(cli.StatusNotRun, o.runFiles(c.Context(), env, suites, c.Flags()))
 			}
 			if problem := o.fileOnlyFlag(); problem != "" {
 				return cli.Usage(problem + ", such as storm.yaml")
@@ -248,50 +248,45 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	if len(specs) == 0 {
 		return fmt.Errorf("no spec matches the label filter %q", o.filter)
 	}
-	err = o.check(ctx, options.Target)
+	err = errors.Join(o.check(ctx, options.Target), checkKIPs(options.Target, append(suites, o.focus, o.filter)))
 	if err != nil {
 		return err
 	}
-	err = o.ui.start(ctx, env)
-	if err != nil {
-		return err
-	}
-	release, err := prepare(ctx, env)
-	if err != nil {
-		return err
-	}
-	defer release() //nolint:errcheck // a failed cleanup does not change the result of the run
-	r, err := runner.Run(options)
+	r, err := o.execute(ctx, env, func() (*report.Report, error) { return runner.Run(options) })
 	if err != nil {
 		return err
 	}
 	o.addRerun(r)
-	err = printSummary(env.Stdout, r)
-	untested := untestedKIPs(options.Target, append(suites, o.focus))
-	r.Notes = append(r.Notes, untested...)
-	if o.reportDir != "" { // write the report even if printing failed, as after the terminal has closed
-		err = errors.Join(err, r.Write(o.reportDir))
+	if o.reportDir != "" { // first, because printing fails after the terminal has closed
+		r.SetVerdict(r.WithError(r.Write(o.reportDir)))
 	}
-	if err != nil {
-		return err
-	}
-	if err := printFailures(env.Stdout, r, o.reportDir); err != nil {
-		return err
-	}
-	return exitStatus(endWithNotes(env.Stdout, runner.Verdict(r), untested))
+	err = errors.Join(printSummary(env.Stdout, r), printFailures(env.Stdout, r, o.reportDir))
+	return o.conclude(env, r.WithError(err), r)
 }
 
-// exitStatus gives the runner's verdict its exit status.
-func exitStatus(err error) error {
-	switch {
-	case errors.Is(err, runner.ErrNothingTried), errors.Is(err, runner.ErrInconclusive), errors.Is(err, runner.ErrInterrupted):
-		return err
-	case errors.Is(err, runner.ErrKernelLacks):
-		return &cli.ExitError{Code: cli.StatusDegraded, Err: err}
-	case err != nil:
-		return cli.Failed(err)
+// execute starts the live page, waits for other runs, and calls run. After an error, the page has ended.
+func (o *runOptions) execute(ctx context.Context, env cli.Env, run func() (*report.Report, error)) (_ *report.Report, err error) {
+	err = o.ui.start(ctx, env)
+	if err != nil {
+		return nil, err
 	}
-	return nil
+	defer func() {
+		if err != nil {
+			o.ui.end(env, outcome.Verdict{Outcome: outcome.Inconclusive, Reason: err.Error()}, nil)
+		}
+	}()
+	release, err := prepare(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	defer release() //nolint:errcheck // a failed cleanup does not change the result of the run
+	return run()
+}
+
+// conclude gives the verdict to the live page, prints it as the last line, and returns its exit status.
+func (o *runOptions) conclude(env cli.Env, v outcome.Verdict, r *report.Report) error {
+	o.ui.end(env, v, r)
+	return cli.Conclude(env, v)
 }
 
 // addRerun gives each failed spec the command that runs it again with the same settings.
@@ -310,7 +305,7 @@ func (o *runOptions) addRerun(r *report.Report) {
 		}
 	}
 	for i := range r.Specs {
-		if s := &r.Specs[i]; s.State == report.Failed {
+		if s := &r.Specs[i]; s.Outcome.IsProblem() {
 			s.Rerun = fmt.Sprintf("%s %s --focus %s %s", runCommand(), s.Suite, textfmt.ShellQuote(s.Name), strings.Join(flags, " "))
 		}
 	}

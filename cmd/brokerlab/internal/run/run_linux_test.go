@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -14,15 +15,15 @@ func TestTheSummaryOfARunFitsAScreenWhateverIsInTheReport(t *testing.T) {
 	r := &report.Report{Totals: report.Totals{Specs: 42, Passed: 40, Failed: 1, Skipped: 1}}
 	const lacking = "Apache Kafka 4.4.0 has no list of connections (KIP-1329)"
 	for i := range 42 {
-		s := report.Spec{Suite: "listing", Name: fmt.Sprint(i, strings.Repeat(" wörter", 40)), State: report.Passed, Seconds: 1}
+		s := report.Spec{Suite: "listing", Name: fmt.Sprint(i, strings.Repeat(" wörter", 40)), Outcome: outcome.Passed, Seconds: 1}
 		s.Figures = []report.Figure{{Name: strings.Repeat("figure ", 20), Value: 0.5, Unit: "ms"}}
 		switch i {
 		case 38, 39:
 			s.Unchecked = []string{"kernel counts"}
 		case 40:
-			s.State, s.Message = report.Failed, "expected\nto equal"
+			s.Outcome, s.Message = outcome.Failed, "expected\nto equal"
 		case 41:
-			s.State, s.Message, s.Lacks = report.Skipped, lacking, report.LackTarget
+			s.Outcome, s.Message, s.Lacks = outcome.Skipped, lacking, report.LackTarget
 		}
 		r.Specs = append(r.Specs, s)
 	}
@@ -54,9 +55,9 @@ func TestTheSummaryOfARunFitsAScreenWhateverIsInTheReport(t *testing.T) {
 
 func TestRunOutputEndsWithTheFailedSpecsAndTheirFiles(t *testing.T) {
 	r := &report.Report{Totals: report.Totals{Specs: 2, Passed: 1, Failed: 1}, Specs: []report.Spec{
-		{Suite: "listing", Name: "is kept", State: report.Passed},
+		{Suite: "listing", Name: "is kept", Outcome: outcome.Passed},
 		{
-			Suite: "listing", Name: "breaks", State: report.Failed, Message: "Expected\n  1", Attempts: 3,
+			Suite: "listing", Name: "breaks", Outcome: outcome.Failed, Message: "Expected\n  1", Attempts: 3,
 			Folder: "failed/breaks-spec-1-1", Lab: "spec-1-1",
 		},
 	}}
@@ -80,7 +81,7 @@ func TestRunOutputEndsWithTheFailedSpecsAndTheirFiles(t *testing.T) {
 func TestTheRerunCommandSurvivesTheShell(t *testing.T) {
 	const name = `The kernel's "count" is $HOME, \n * (a|b); and more!`
 	t.Setenv("SUDO_USER", "")
-	r := &report.Report{Seed: 7, Totals: report.Totals{Failed: 1}, Specs: []report.Spec{{Suite: "limits", Name: name, State: report.Failed}}}
+	r := &report.Report{Seed: 7, Totals: report.Totals{Failed: 1}, Specs: []report.Spec{{Suite: "limits", Name: name, Outcome: outcome.Failed}}}
 	(&runOptions{scale: 0.1, target: "kafka:4.3.0", repeat: 1}).addRerun(r)
 	var printed strings.Builder
 	if err := printFailures(&printed, r, ""); err != nil {
@@ -94,7 +95,7 @@ func TestTheRerunCommandSurvivesTheShell(t *testing.T) {
 }
 
 func TestTheRerunCommandHasNoOldSpelling(t *testing.T) {
-	r := &report.Report{Specs: []report.Spec{{State: report.Failed}}}
+	r := &report.Report{Specs: []report.Spec{{Outcome: outcome.Failed}}}
 	(&runOptions{scale: 1, target: "broker", repeat: 1}).addRerun(r)
 	if got := r.Specs[0].Rerun; strings.Contains(got, "--target") {
 		t.Errorf("the command = %q, want no --target for the default", got)

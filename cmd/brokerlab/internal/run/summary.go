@@ -3,7 +3,6 @@
 package run
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -13,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
-	"github.com/brokerlab/brokerlab/scenarios/runner"
 )
 
 // The indents of a spec's name and of the details below the name, in columns.
@@ -38,22 +37,11 @@ func printSummary(w io.Writer, r *report.Report) error {
 	addFigures(&text, r)
 	addUnchecked(&text, r)
 	addSkipped(&text, r)
-	parts := []string{fmt.Sprintf("%d passed", r.Totals.Passed)}
-	inconclusive := r.CountInconclusive()
-	if failed := r.Totals.Failed - inconclusive; failed > 0 {
-		parts = append(parts, fmt.Sprintf("%d FAILED", failed))
-	}
-	if inconclusive > 0 {
-		parts = append(parts, fmt.Sprintf("%d INCONCLUSIVE", inconclusive))
-	}
-	if r.Totals.Skipped > 0 {
-		parts = append(parts, fmt.Sprintf("%d skipped", r.Totals.Skipped))
-	}
 	settings := fmt.Sprintf("seed %d", r.Seed)
 	if r.Scaled() {
 		settings += fmt.Sprintf(", scale %g", r.Scale)
 	}
-	fmt.Fprintf(&text, "\n%s in %.0f s: %s (%s)\n", textfmt.Plural(r.Totals.Specs, "spec"), r.Seconds, strings.Join(parts, ", "), settings)
+	fmt.Fprintf(&text, "\n%s (%s)\n", totals(r), settings)
 	for _, note := range r.Notes {
 		text.WriteString(textfmt.Wrap(note, "", "", cli.SummaryWidth) + "\n")
 	}
@@ -64,35 +52,38 @@ func printSummary(w io.Writer, r *report.Report) error {
 	return err
 }
 
+// totals says how long the run took, and how many specs or scenarios have each outcome.
+func totals(r *report.Report) string {
+	parts := []string{fmt.Sprintf("%d passed", r.Count(outcome.Passed))}
+	for _, o := range []outcome.Outcome{outcome.Failed, outcome.Inconclusive, outcome.Skipped} {
+		label := string(o)
+		if o.IsProblem() {
+			label = strings.ToUpper(label)
+		}
+		if n := r.Count(o); n > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", n, label))
+		}
+	}
+	return fmt.Sprintf("%s in %.0f s: %s", textfmt.Plural(len(r.Specs), r.Noun()), r.Seconds, strings.Join(parts, ", "))
+}
+
 // addSuites writes a table with the number of specs per outcome and the duration of each suite. It writes nothing if
 // every suite has only one spec.
 func addSuites(text *strings.Builder, r *report.Report) {
 	type sum struct {
-		passed, failed, skipped int
-		inconclusive            int
-		seconds                 float64
+		specs   map[outcome.Outcome]int
+		seconds float64
 	}
 	sums := map[string]*sum{}
 	for i := range r.Specs {
 		spec := &r.Specs[i]
 		s := sums[spec.Suite]
 		if s == nil {
-			s = &sum{}
+			s = &sum{specs: map[outcome.Outcome]int{}}
 			sums[spec.Suite] = s
 		}
 		s.seconds += spec.Seconds
-		switch spec.State {
-		case report.Passed:
-			s.passed++
-		case report.Failed:
-			if spec.Inconclusive {
-				s.inconclusive++
-			} else {
-				s.failed++
-			}
-		case report.Skipped:
-			s.skipped++
-		}
+		s.specs[spec.Outcome]++
 	}
 	if len(sums) == len(r.Specs) {
 		return // one spec per suite: the table would repeat the progress lines
@@ -101,11 +92,12 @@ func addSuites(text *strings.Builder, r *report.Report) {
 	for _, name := range slices.Sorted(maps.Keys(sums)) {
 		s := sums[name]
 		rows = append(rows, []string{
-			name, strconv.Itoa(s.passed), strconv.Itoa(s.failed), strconv.Itoa(s.inconclusive), strconv.Itoa(s.skipped),
+			name, strconv.Itoa(s.specs[outcome.Passed]), strconv.Itoa(s.specs[outcome.Failed]),
+			strconv.Itoa(s.specs[outcome.Inconclusive]), strconv.Itoa(s.specs[outcome.Skipped]),
 			strconv.FormatFloat(s.seconds, 'f', 1, 64),
 		})
 	}
-	if r.CountInconclusive() == 0 {
+	if r.Count(outcome.Inconclusive) == 0 {
 		column := slices.Index(rows[0], "INCONCLUSIVE")
 		for i := range rows {
 			rows[i] = slices.Delete(rows[i], column, column+1)
@@ -119,7 +111,7 @@ func addSuites(text *strings.Builder, r *report.Report) {
 func addUnchecked(text *strings.Builder, r *report.Report) {
 	specs := map[string]int{}
 	for i := range r.Specs {
-		if s := &r.Specs[i]; s.State == report.Passed {
+		if s := &r.Specs[i]; s.Outcome == outcome.Passed {
 			for _, what := range s.Unchecked {
 				specs[what]++
 			}
@@ -133,11 +125,11 @@ func addUnchecked(text *strings.Builder, r *report.Report) {
 // addSkipped writes why specs were skipped.
 func addSkipped(text *strings.Builder, r *report.Report) {
 	names := map[string][]string{} // by reason
-	lastLineNamesRoot := errors.Is(runner.Verdict(r), runner.ErrKernelLacks)
+	lastLineNamesRoot := r.Degraded || r.Outcome == outcome.Skipped
 	for i := range r.Specs {
 		s := &r.Specs[i]
 		isNamedLater := s.NeedsRoot && lastLineNamesRoot
-		if s.State == report.Skipped && !isNamedLater {
+		if s.Outcome == outcome.Skipped && !isNamedLater {
 			why, _, _ := strings.Cut(s.Message, "\n")
 			names[why] = append(names[why], s.Name)
 		}
@@ -163,7 +155,7 @@ func addFigures(text *strings.Builder, r *report.Report) {
 	shown := 0
 	for i := range r.Specs {
 		spec := &r.Specs[i]
-		if len(spec.Figures) == 0 || spec.State != report.Passed || shown == maxSpecsWithFigures {
+		if len(spec.Figures) == 0 || spec.Outcome != outcome.Passed || shown == maxSpecsWithFigures {
 			continue
 		}
 		shown++
@@ -201,18 +193,18 @@ func printFailures(w io.Writer, r *report.Report, reportDir string) error {
 	if reportDir != "" {
 		text.WriteString("report: " + filepath.Join(reportDir, report.HTMLFile) + "\n")
 	}
-	addFailures(&text, "\nInconclusive:\n", r, reportDir, func(s *report.Spec) bool { return s.Inconclusive })
-	addFailures(&text, "\nFailed:\n", r, reportDir, func(s *report.Spec) bool { return s.State == report.Failed && !s.Inconclusive })
+	addFailures(&text, "\nInconclusive:\n", r, reportDir, outcome.Inconclusive)
+	addFailures(&text, "\nFailed:\n", r, reportDir, outcome.Failed)
 	_, err := io.WriteString(w, text.String())
 	return err
 }
 
-// addFailures writes the heading and the specs for which the selected function returns true, each with the first line
-// of its message and pointers to its details. It writes nothing if there are no such specs.
-func addFailures(text *strings.Builder, heading string, r *report.Report, reportDir string, selected func(*report.Spec) bool) {
+// addFailures writes the heading and the specs that have an outcome, each with the first line of its message and
+// pointers to its details. It writes nothing if there are no such specs.
+func addFailures(text *strings.Builder, heading string, r *report.Report, reportDir string, o outcome.Outcome) {
 	for i := range r.Specs {
 		spec := &r.Specs[i]
-		if !selected(spec) {
+		if spec.Outcome != o {
 			continue
 		}
 		text.WriteString(heading)
@@ -220,7 +212,7 @@ func addFailures(text *strings.Builder, heading string, r *report.Report, report
 		message, _, _ := strings.Cut(spec.Message, "\n")
 		text.WriteString("  " + textfmt.Truncate(spec.Suite+": "+spec.Name, cli.SummaryWidth-specIndent) + "\n")
 		// an inconclusive spec's message is kept whole, because it ends with advice on what to do next
-		if !spec.Inconclusive {
+		if spec.Outcome == outcome.Failed {
 			message = textfmt.Truncate(message, maxFailureLines*(cli.SummaryWidth-detailIndent))
 		}
 		text.WriteString(textfmt.Wrap(message, "      ", "      ", cli.SummaryWidth) + "\n")

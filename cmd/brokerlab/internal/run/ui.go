@@ -4,14 +4,15 @@ package run
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/pflag"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/webui"
 	"github.com/brokerlab/brokerlab/internal/webui/labrun"
+	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -63,18 +64,13 @@ func (u *uiOptions) servePage(ctx context.Context, env cli.Env) error {
 	return labrun.Serve(ctx, u.listen, env.Stdin, env.Stdout)
 }
 
-// end shows how the run has ended, and stops the page. A page that has failed does not change the exit status.
-func (u *uiOptions) end(env cli.Env, result error) {
+// end shows how the run has ended, and stops the page. r is nil if the run did not start. A page that has failed does not
+// change the exit status.
+func (u *uiOptions) end(env cli.Env, v outcome.Verdict, r *report.Report) {
 	if u.page == nil {
 		return
 	}
-	verdict := "passed"
-	if exit, ok := errors.AsType[*cli.ExitError](result); ok {
-		verdict = fmt.Sprintf("%v (exit status %d)", exit.Err, exit.Code)
-	} else if result != nil {
-		verdict = result.Error()
-	}
-	if err := u.page.Close(verdict); err != nil {
+	if err := u.page.Close(v, r); err != nil {
 		fmt.Fprintf(env.Stderr, "brokerlab: warning: --ui: %v\n", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/onsi/ginkgo/v2/reporters"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -51,10 +52,10 @@ func (c *Check) Detail() string {
 
 // Report is the outcome of all checks.
 type Report struct {
-	// Outcome is "failed" if any check failed, otherwise "inconclusive" if any check was not measured, and otherwise
-	// "passed".
-	Outcome outcome.Outcome `json:"outcome"`
-	Checks  []Check         `json:"checks"`
+	// Verdict is failed if any check failed, otherwise inconclusive if any check was not measured, and otherwise passed.
+	outcome.Verdict
+
+	Checks []Check `json:"checks"`
 
 	seconds float64
 }
@@ -65,16 +66,33 @@ func (r *Report) Abort(cause error) {
 	r.Checks = slices.DeleteFunc(r.Checks, func(c Check) bool { return c.Name == name })
 	r.Checks = append(r.Checks, notMeasured(Completion, name, cause.Error()))
 	r.conclude()
+	r.Verdict = r.WithError(cause)
 }
 
+// conclude sets the verdict. Its reason quotes the first of the worst checks.
 func (r *Report) conclude() {
-	r.Outcome = outcome.Passed
-	if len(r.Checks) == 0 {
-		r.Outcome = outcome.Inconclusive
-	}
+	worst := outcome.Passed
 	for i := range r.Checks {
-		r.Outcome = outcome.Worst(r.Outcome, r.Checks[i].Outcome)
+		worst = outcome.Worst(worst, r.Checks[i].Outcome)
 	}
+	reason := fmt.Sprintf("%d of %s", r.count(worst), textfmt.Plural(len(r.Checks), "check"))
+	switch first := slices.IndexFunc(r.Checks, func(c Check) bool { return c.Outcome == worst }); {
+	case first < 0:
+		worst, reason = outcome.Inconclusive, "nothing was checked"
+	case worst != outcome.Passed:
+		reason += ": " + r.describe(&r.Checks[first])
+	}
+	r.Verdict = outcome.Verdict{Outcome: worst, Reason: reason}
+}
+
+// describe returns a check with what was observed and, if there are several runs, the name of its run.
+func (r *Report) describe(c *Check) string {
+	text := c.Name + ": " + c.Detail()
+	isOfOtherRun := func(other Check) bool { return other.Run != "" && other.Run != c.Run }
+	if c.Run != "" && slices.ContainsFunc(r.Checks, isOfOtherRun) {
+		return c.Run + ": " + text
+	}
+	return text
 }
 
 func (r *Report) count(o outcome.Outcome) int {
@@ -123,31 +141,36 @@ func (r *Report) JUnit() ([]byte, error) {
 	return slices.Concat([]byte(xml.Header), text, []byte("\n")), nil
 }
 
-// AddTo makes the outcome the verdict of p, with the checks that did not pass below it. The others are collapsed at its end.
+// AddTo puts the verdict at the top of p, with the checks that did not pass below it. The others are collapsed at its end.
 func (r *Report) AddTo(p *report.Page) {
 	p.Title += " (checks " + string(r.Outcome) + ")"
-	states := map[outcome.Outcome]report.State{outcome.Passed: report.Passed, outcome.Failed: report.Failed, outcome.Inconclusive: report.Skipped}
-	verdict := &report.Verdict{State: states[r.Outcome], Text: "Checks: " + r.Summary() + "."}
-	if ramp := p.Verdict; ramp != nil {
-		if verdict.Details = ramp.Details; len(ramp.Details) == 0 {
-			verdict.Details = []string{ramp.Text}
-		}
+	header := report.HeaderOf(r.Verdict)
+	if r.Outcome != outcome.Passed { // the reason of a pass has the count
+		header.Details = append(header.Details, "Checks: "+r.Summary()+".")
 	}
-	p.Verdict = verdict
-	if unmet := slices.Concat(r.table(outcome.Failed, report.Failed), r.table(outcome.Inconclusive, report.Skipped)); unmet != nil {
+	switch ramp := p.Header; {
+	case ramp == nil:
+	case len(ramp.Details) > 0:
+		header.Details = append(header.Details, ramp.Details...)
+	default:
+		header.Details = append(header.Details, ramp.Text)
+	}
+	p.Header = header
+	if unmet := slices.Concat(r.table(outcome.Failed), r.table(outcome.Inconclusive)); unmet != nil {
 		p.Sections = slices.Insert(p.Sections, 0, report.Section{Name: "Checks that did not pass", Tables: unmet})
 	}
-	if passed := r.table(outcome.Passed, report.Passed); passed != nil {
+	if passed := r.table(outcome.Passed); passed != nil {
 		p.Sections = append(p.Sections, report.Section{Name: "Checks that passed", Collapsed: true, Tables: passed})
 	}
 }
 
-// table lists the checks with an outcome in the colour of a state. It is nil if there are none.
-func (r *Report) table(o outcome.Outcome, colour report.State) []report.Table {
+// table lists the checks with an outcome. It is nil if there are none.
+func (r *Report) table(o outcome.Outcome) []report.Table {
 	t := report.Table{Name: string(o), Columns: []string{"run", "expected", "observed (source)"}}
 	for i := range r.Checks {
 		if c := &r.Checks[i]; c.Outcome == o {
-			t.Rows, t.States = append(t.Rows, []string{c.Run, c.Name, c.Detail()}), append(t.States, colour)
+			t.Rows = append(t.Rows, []string{c.Run, c.Name, c.Detail()})
+			t.Outcomes = append(t.Outcomes, o)
 		}
 	}
 	if len(t.Rows) == 0 {
