@@ -160,7 +160,7 @@ root: build ## the unit tests that need root, if make unit ran without it
 jobs: build ## a real run of each job: the suites acl, limits, connbench and reproduce, the README and three incidents (root)
 	@scripts/as-root.sh --if-possible env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" BROKERLAB_WAIT=no \
 		scripts/gotest.sh $(SIDE_BY_SIDE) -count=1 -timeout 20m -- $$(scripts/packages.sh jobs)
-	@scripts/as-root.sh --or-skip "make jobs (README and incidents)" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
+	@scripts/as-root.sh --or-skip "make jobs (the suite acl, README and incidents)" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
 		scripts/gotest.sh $(SERIAL) -run '$(JOB_TESTS)' -- ./e2e ./e2e/incidents
 
 # With SKIP_JOBS=1, scenarios and e2e leave out what make jobs runs.

@@ -27,7 +27,9 @@ race) # the package's code or tests start a goroutine or synchronize
 	;;
 root) unit | matching 'NeedRoot\(|Gete?uid\(|Privileges\(|[Nn]eeds root' '*_test.go' ;;
 scenarios) scenarios ;;
-jobs) job_suites ;;
+jobs) # without root, the suite acl would fail because none of its specs can run
+	if "$(dirname "$0")/as-root.sh" --check; then job_suites; else job_suites | grep -v '/acl$'; fi
+	;;
 other-scenarios) scenarios | grep -vxF "$(job_suites)" ;;
 e2e) go list ./e2e/... | grep -vE '/e2e/(clients|fidelity)(/|$)' ;;
 esac
