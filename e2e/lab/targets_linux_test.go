@@ -24,14 +24,16 @@ func TestABenchComparesTheValuesOfARepeatedKey(t *testing.T) {
 		t.Errorf("bench = exit %d, want 0 and both values\n%s%s", got.Code, got.Stdout, got.Stderr)
 	}
 	got = harness.Brokerlab(t, append(bench, "--format", "json")...)
-	var one struct {
+	var runs []struct {
 		Target struct{ Configs map[string]string }
 	}
-	if err := json.Unmarshal([]byte(got.Stdout), &one); err != nil || got.Code != 0 {
-		t.Fatalf("bench --format json = exit %d, %v, want one run\n%s", got.Code, err, got.Stderr)
+	if err := json.Unmarshal([]byte(got.Stdout), &runs); err != nil || got.Code != 0 || len(runs) != 2 {
+		t.Fatalf("bench --format json = exit %d, %v, %d runs, want two\n%s", got.Code, err, len(runs), got.Stderr)
 	}
-	if c := one.Target.Configs; c["max.connections"] != "20" || c["max.connections.per.ip"] != "900" || !strings.Contains(got.Stderr, "warning") {
-		t.Errorf("bench --format json measured %v, want the last value and a warning\n%s", c, got.Stderr)
+	for i, limit := range []string{"10", "20"} {
+		if c := runs[i].Target.Configs; c["max.connections"] != limit || c["max.connections.per.ip"] != "900" {
+			t.Errorf("run %d has the configs %v, want max.connections=%s and the other key", i+1, c, limit)
+		}
 	}
 }
 

@@ -90,11 +90,6 @@ func (s Set) Last() Set {
 	return last
 }
 
-// Compared returns the keys that have several different values.
-func (s Set) Compared() []string {
-	return slices.DeleteFunc(s.keys(), func(key string) bool { return len(s.choices(key)) == 1 })
-}
-
 func (s Set) keys() []string {
 	var keys []string
 	for _, c := range s {

@@ -67,8 +67,8 @@ kafka:FILE.tgz. Its heap is that of --heap, or else of KAFKA_HEAP_OPTS, or else 
 Apache Kafka, unless --target is given. No host or path of the file is used.
 
 Several targets, several heaps and the values of a repeated key of --set are measured one after another and compared. Other keys
-apply to every run. --save run.json writes a file for each run, such as run-kafka-4.4.0.json. With --save, --assert, --baseline
-or JSON output, a repeated key keeps only its last value.
+apply to every run. --save run.json writes a file for each run, such as run-kafka-4.4.0.json. --assert and --baseline check
+each run.
 
 The steps are the powers of ten up to --max, unless --steps is given. The run ends at the last step, at the first client that
 fails, or when the p99 of first responses exceeds --max-latency. At most of Kafka's limits a connection waits instead of

@@ -56,8 +56,7 @@ func (o *benchOptions) variantFiles() []string {
 	if o.save == "" {
 		return nil
 	}
-	set, _, _ := o.measuredSet()
-	variants, _ := o.combine(set)
+	variants, _ := o.combine()
 	if len(variants) < 2 {
 		return nil
 	}

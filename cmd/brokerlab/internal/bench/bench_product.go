@@ -106,15 +106,7 @@ func checkConfigs(env cli.Env, variants []benchlab.Variant) error {
 // variants returns a variant for each combination of --target, --heap and the values of --set. It refuses what a product would refuse,
 // before anything is measured.
 func (o *benchProducts) variants(env cli.Env) ([]benchlab.Variant, error) {
-	set, err := configset.Parse(o.configs)
-	if err != nil {
-		return nil, cli.NotRun(err)
-	}
-	return o.checkedVariants(env, set)
-}
-
-func (o *benchProducts) checkedVariants(env cli.Env, set configset.Set) ([]benchlab.Variant, error) {
-	all, err := o.combine(set)
+	all, err := o.combine()
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +119,11 @@ func (o *benchProducts) checkedVariants(env cli.Env, set configset.Set) ([]bench
 }
 
 // combine returns the variants, each with a name that says what differs from the others.
-func (o *benchProducts) combine(set configset.Set) ([]benchlab.Variant, error) {
+func (o *benchProducts) combine() ([]benchlab.Variant, error) {
+	set, err := configset.Parse(o.configs)
+	if err != nil {
+		return nil, cli.NotRun(err)
+	}
 	products, err := o.products()
 	if err != nil {
 		return nil, err
@@ -189,51 +185,9 @@ func (o *benchProducts) checkUnused() error {
 	return o.checkHeaps(nil)
 }
 
-// singleRunFlag returns a flag with which a repeated key of --set keeps only its last value, or "". Scripts that were written before
-// values were compared rely on the files, the checks and the JSON of that one run.
-func (o *benchOptions) singleRunFlag() string {
-	switch {
-	case o.save != "":
-		return "--save"
-	case len(o.options.Assertions) > 0:
-		return "--assert"
-	case o.options.Baseline != "":
-		return "--baseline"
-	case o.numbers:
-		return "--numbers"
-	case o.format == cli.FormatJSON:
-		return "--format json"
-	}
-	return ""
-}
-
-// measuredSet returns the values of --set that the benchmark measures, and a warning for each key that loses some.
-func (o *benchOptions) measuredSet() (set configset.Set, warnings []string, err error) {
-	set, err = configset.Parse(o.configs)
-	if err != nil {
-		return nil, nil, cli.NotRun(err)
-	}
-	flag := o.singleRunFlag()
-	if flag == "" {
-		return set, nil, nil
-	}
-	for _, c := range set.Last() {
-		if slices.Contains(set.Compared(), c.Key) {
-			warnings = append(warnings, fmt.Sprintf("--set %s is repeated, but with %s only its last value, %s, is measured. To compare the values, "+
-				"leave out --save, --assert, --baseline and JSON output, or save one run for each and give the files to --compare", c.Key, flag, c.Shown().Value))
-		}
-	}
-	return set.Last(), warnings, nil
-}
-
 // runProducts measures variants one after another and lays them side by side.
 func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []connbench.Named) error {
-	set, warnings, err := o.measuredSet()
-	if err != nil {
-		return err
-	}
-	printWarnings(env, warnings)
-	variants, err := o.checkedVariants(env, set)
+	variants, err := o.variants(env)
 	if err != nil {
 		return err
 	}

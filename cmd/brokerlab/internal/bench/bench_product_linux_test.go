@@ -10,8 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchgate"
-	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchlab"
 )
 
 func parseProducts(t *testing.T, line string) benchProducts {
@@ -23,20 +21,6 @@ func parseProducts(t *testing.T, line string) benchProducts {
 		t.Fatal(err)
 	}
 	return o
-}
-
-// measuredVariants returns the variants that the benchmark would measure, and its warnings.
-func measuredVariants(t *testing.T, o *benchOptions) ([]benchlab.Variant, []string) {
-	t.Helper()
-	set, warnings, err := o.measuredSet()
-	if err != nil {
-		t.Fatal(err)
-	}
-	variants, err := o.combine(set)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return variants, warnings
 }
 
 func TestRunsAreNamedByWhatDiffers(t *testing.T) {
@@ -54,7 +38,11 @@ func TestRunsAreNamedByWhatDiffers(t *testing.T) {
 		"--target kafka --target kafka:mine":                   {"kafka:4.4.0", "kafka:mine"},
 		"--target broker --set a.token=one --set a.token=once": {"a.token=[hidden]#1", "a.token=[hidden]#2"},
 	} {
-		all, _ := measuredVariants(t, &benchOptions{benchProducts: parseProducts(t, line)})
+		o := parseProducts(t, line)
+		all, err := o.combine()
+		if err != nil {
+			t.Fatal(err)
+		}
 		var names []string
 		for _, v := range all {
 			names = append(names, v.Name)
@@ -65,29 +53,15 @@ func TestRunsAreNamedByWhatDiffers(t *testing.T) {
 	}
 }
 
-func TestTheLastValueWinsWithAWarningWhereScriptsReadTheResult(t *testing.T) {
-	for flag, o := range map[string]*benchOptions{
-		"--save":        {save: "run.json"},
-		"--assert":      {benchGate: benchGate{options: benchgate.Options{Assertions: []string{"connected=1"}}}},
-		"--baseline":    {benchGate: benchGate{options: benchgate.Options{Baseline: "base.json"}}},
-		"--format json": {format: cli.FormatJSON},
-		"--numbers":     {numbers: true},
+func TestEachHeapAndEachValueOfAConfigIsSavedInAFileOfItsOwn(t *testing.T) {
+	for line, want := range map[string][]string{
+		"--target kafka --heap 256m --heap 1g":          {"run-heap-256m.json", "run-heap-1g.json"},
+		"--target broker --set a=1 --set b=2 --set a=3": {"run-a-1.json", "run-a-3.json"},
 	} {
-		o.benchProducts = parseProducts(t, "--target broker --set max.connections=60 --set num.io.threads=2 --set max.connections=120")
-		all, warnings := measuredVariants(t, o)
-		if len(all) != 1 || all[0].Name != "broker" || all[0].Configs["max.connections"] != "120" || len(warnings) != 1 {
-			t.Errorf("%s measures %+v with the warnings %q, want the last value and one warning", flag, all, warnings)
+		o := &benchOptions{benchProducts: parseProducts(t, line), save: "run.json"}
+		if got := o.variantFiles(); !slices.Equal(got, want) {
+			t.Errorf("%s --save writes %v, want %v", line, got, want)
 		}
-		if compared, err := o.variants(cli.Env{Stderr: t.Output()}); err != nil || len(compared) != 2 {
-			t.Errorf("variants with %s = %+v, %v, want both values", flag, compared, err)
-		}
-	}
-}
-
-func TestEachHeapIsSavedInAFileOfItsOwn(t *testing.T) {
-	o := &benchOptions{benchProducts: parseProducts(t, "--target kafka --heap 256m --heap 1g"), save: "run.json"}
-	if got, want := o.variantFiles(), []string{"run-heap-256m.json", "run-heap-1g.json"}; !slices.Equal(got, want) {
-		t.Errorf("--save writes %v, want %v", got, want)
 	}
 }
 

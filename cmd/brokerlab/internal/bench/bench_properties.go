@@ -10,6 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/labcopy"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/lab/configset"
 )
 
 // loadProperties makes the broker of --properties, with its connection limits, the base of the brokers to start.
@@ -29,9 +30,9 @@ func (o *benchOptions) loadProperties(env cli.Env) error {
 	if err != nil {
 		return err
 	}
-	set, _, err := o.measuredSet()
+	set, err := configset.Parse(o.configs)
 	if err != nil {
-		return err
+		return cli.NotRun(err)
 	}
 	broker, err := labcopy.WithLimits(config, set.Map())
 	if err != nil {
