@@ -18,7 +18,7 @@ import (
 
 var pageURL = regexp.MustCompile(`http://127\.0\.0\.1:\d+/\w+/`)
 
-// watchedRun is brokerlab run --ui in the background.
+// watchedRun is a command in the background, such as brokerlab run --ui.
 type watchedRun struct {
 	cmd            *exec.Cmd
 	stdout, stderr kit.Log
@@ -26,22 +26,30 @@ type watchedRun struct {
 	lock           []string // the variables that select its run lock
 }
 
-// startWatchedRun starts "brokerlab run --ui" with args, and waits until it prints the URL of its live page.
-func startWatchedRun(t *testing.T, args ...string) *watchedRun {
+// startCommand starts brokerlab with more environment variables, and stops it when the test ends.
+func startCommand(t *testing.T, env []string, args ...string) *watchedRun {
 	t.Helper()
-	harness.NeedRoot(t)
-	r := &watchedRun{cmd: exec.CommandContext(t.Context(), harness.BinaryPath(t), append([]string{"run", "--ui"}, args...)...)}
-	r.lock = harness.OwnRunLock(t) // the warning about a shared lock would be the first line
-	r.cmd.Env = append(os.Environ(), r.lock...)
+	r := &watchedRun{cmd: exec.CommandContext(t.Context(), harness.BinaryPath(t), args...)}
+	r.cmd.Env = append(os.Environ(), env...)
 	r.cmd.Stdout, r.cmd.Stderr = &r.stdout, &r.stderr
 	r.cmd.Cancel = func() error { return r.cmd.Process.Signal(syscall.SIGTERM) }
 	harness.Must(t, r.cmd.Start())
 	t.Cleanup(func() {
 		_ = r.cmd.Wait()
 		if t.Failed() {
-			t.Logf("brokerlab run printed:\n%s%s", r.stdout.String(), r.stderr.String())
+			t.Logf("brokerlab %s printed:\n%s%s", args[0], r.stdout.String(), r.stderr.String())
 		}
 	})
+	return r
+}
+
+// startWatchedRun starts "brokerlab run --ui" with args, and waits until it prints the URL of its live page.
+func startWatchedRun(t *testing.T, args ...string) *watchedRun {
+	t.Helper()
+	harness.NeedRoot(t)
+	lock := harness.OwnRunLock(t) // the warning about a shared lock would be the first line
+	r := startCommand(t, lock, append([]string{"run", "--ui"}, args...)...)
+	r.lock = lock
 	kit.Eventually(t, "the run prints a line", func() bool { return strings.Contains(r.stderr.String(), "\n") })
 	if r.url = pageURL.FindString(r.stderr.String()); r.url == "" {
 		t.Fatal("the run did not begin with its URL")
