@@ -17,15 +17,21 @@ import (
 //nolint:paralleltest // the page shows the verdict only for a short time
 func TestARunNamesTheRunThatItWaitsForAndCanSkipTheWait(t *testing.T) {
 	kit.Long(t, "it builds three labs, and two pages show their verdicts")
+	const connectApps = `name: test
+nodes: {broker1: {kind: broker}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+clients: {apps: {count: 5}}
+steps:
+` + harness.ConnectApps
 	dir := t.TempDir()
-	first := startWatchedRun(t, "--set", "max.connections=987654", harness.WriteFile(t, dir, "first.yaml", harness.ScenarioHead+harness.ConnectApps+`
+	first := startWatchedRun(t, "--set", "max.connections=987654", harness.WriteFile(t, dir, "first.yaml", connectApps+`
   - exec: {in: dc, cmd: 'touch began; until [ -e finish ]; do sleep 0.1; done'}
     timeout: 5m
     assert: {connected: 5, dropped: 0}
 `))
 	kit.Eventually(t, "the first run has its lab", func() bool { _, err := os.Stat(filepath.Join(dir, "began")); return err == nil })
 	other := fmt.Sprintf("PID %d (%s run … first.yaml)", first.cmd.Process.Pid, filepath.Base(harness.BinaryPath(t)))
-	file := harness.WriteFile(t, dir, "second.yaml", harness.ScenarioHead+harness.ConnectApps)
+	file := harness.WriteFile(t, dir, "second.yaml", connectApps)
 
 	second := &watchedRun{cmd: exec.CommandContext(t.Context(), harness.BinaryPath(t), "run", "--ui", file)}
 	second.cmd.Env = append(os.Environ(), first.lock...)

@@ -39,7 +39,7 @@ func TestABenchComparesTheValuesOfARepeatedKey(t *testing.T) {
 
 func TestARunComparesARepeatedKeyAndAppliesTheOthersToEachRun(t *testing.T) {
 	t.Parallel()
-	file := harness.WriteFile(t, t.TempDir(), "set.yaml", harness.ScenarioHead+"  - {connect: [apps, more], until: {connected: 10}}\n") // the file admits 6
+	file := harness.WriteFile(t, t.TempDir(), "set.yaml", harness.ScenarioHead+"  - {connect: [apps, more, pollers], until: {connected: 11}}\n") // the file admits 6
 	code, r := harness.RunScenarios(t, file, "--set", "max.connections.per.ip=5", "--set", "max.connections=20", "--set", "max.connections.per.ip=6")
 	if code != 0 || len(r.Scenarios) != 2 {
 		t.Errorf("run = exit %d %+v, want exit 0 and two runs", code, r)
