@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
@@ -108,7 +109,7 @@ func satisfiable(conditions []condition.Condition) bool {
 		}
 		for _, n := range candidates {
 			fails := func(c condition.Condition) bool {
-				return c.Check(condition.Exactly(n, "")).Outcome != condition.Passed
+				return c.Check(condition.Exactly(n, "")).Outcome != outcome.Passed
 			}
 			if n >= 0 && !slices.ContainsFunc(conditions, fails) {
 				return true

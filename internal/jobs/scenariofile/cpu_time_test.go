@@ -5,18 +5,19 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 func TestALateNodeDoesNotExcuseTheExitStatusOfAnother(t *testing.T) {
-	for earlierNode, want := range map[verdict.Outcome]verdict.Outcome{
-		verdict.Passed: verdict.Inconclusive,
-		verdict.Failed: verdict.Failed,
+	for earlierNode, want := range map[outcome.Outcome]outcome.Outcome{
+		outcome.Passed: outcome.Inconclusive,
+		outcome.Failed: outcome.Failed,
 	} {
 		r := &run{Scenario: &Scenario{}, ledger: &verdict.Ledger{}}
-		result := &StepResult{Outcome: verdict.Failed, Checks: []verdict.CheckResult{{Outcome: earlierNode}}}
+		result := &StepResult{Outcome: outcome.Failed, Checks: []verdict.CheckResult{{Outcome: earlierNode}}}
 		r.step = &currentStep{StepResult: result}
 		wait := verdict.CPUWait{Elapsed: time.Second, Lost: time.Second}
 		step := &plan.Step{Step: &topology.Step{}}

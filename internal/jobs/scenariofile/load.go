@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/inputs"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
-	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
@@ -62,7 +62,7 @@ func New(file *inputs.Variant, o Options) (*Scenario, error) {
 	}
 	shown := o.Set.Configs.Shown()
 	s := &Scenario{file: file, options: o, plan: p, lab: p.Lab, Warnings: slices.Concat(file.Lab.VarWarnings, p.Warnings)}
-	s.Result = Result{File: file.File, Name: p.Lab.Name, Target: title(p), Outcome: verdict.Inconclusive, Steps: []StepResult{}}
+	s.Result = Result{File: file.File, Name: p.Lab.Name, Target: title(p), Outcome: outcome.Inconclusive, Steps: []StepResult{}}
 	s.Result.Untested = p.Untested
 	s.Result.Mistakes = p.Mistakes
 	s.Result.IdleListeners = p.IdleListeners

@@ -10,6 +10,7 @@ import (
 	"github.com/onsi/ginkgo/v2"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
@@ -178,7 +179,7 @@ func needsEBPF(c *topology.Check) bool {
 	if !isKernelCount(c) || c.Metric.Name == plan.OverflowsMetric {
 		return false
 	}
-	lowerBoundCanPass := c.Check(condition.AtLeast(c.Value+1, "")).Outcome == condition.Passed
+	lowerBoundCanPass := c.Check(condition.AtLeast(c.Value+1, "")).Outcome == outcome.Passed
 	return c.Metric.Name != establishedMetric || !lowerBoundCanPass
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -32,17 +33,17 @@ func TestAKernelCountDecidesOnlyWhatItsBoundsAllow(t *testing.T) {
 	for _, c := range []struct {
 		counts    broker.KernelReport
 		condition string
-		want      verdict.Outcome
+		want      outcome.Outcome
 	}{
-		{lower, "kernel.served.max <= 10", verdict.Inconclusive},
-		{lower, "kernel.established = 10", verdict.Inconclusive},
-		{lower, "kernel.established >= 10", verdict.Passed},
-		{lower, "kernel.served.max < 10", verdict.Failed},
-		{drifted, "kernel.established >= 10", verdict.Inconclusive},
-		{closing, "kernel.established = 6", verdict.Passed},
-		{closing, "kernel.tls = 6", verdict.Passed},
-		{closing, "kernel.tls = 10", verdict.Failed},
-		{mixed, "kernel.tls = 5", verdict.Inconclusive},
+		{lower, "kernel.served.max <= 10", outcome.Inconclusive},
+		{lower, "kernel.established = 10", outcome.Inconclusive},
+		{lower, "kernel.established >= 10", outcome.Passed},
+		{lower, "kernel.served.max < 10", outcome.Failed},
+		{drifted, "kernel.established >= 10", outcome.Inconclusive},
+		{closing, "kernel.established = 6", outcome.Passed},
+		{closing, "kernel.tls = 6", outcome.Passed},
+		{closing, "kernel.tls = 10", outcome.Failed},
+		{mixed, "kernel.tls = 5", outcome.Inconclusive},
 	} {
 		check := parseCheck(t, c.condition)
 		if got := verdict.Judge("assert", check, observeKernel(&c.counts, check.Metric.Name)); got.Outcome != c.want {

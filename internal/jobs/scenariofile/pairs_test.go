@@ -13,6 +13,7 @@ import (
 
 	"github.com/onsi/ginkgo/v2"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
@@ -35,19 +36,19 @@ type pairFinding struct {
 }
 
 // relate returns the kinds of pairFinding of a condition.
-func relate(model, library verdict.Outcome) []string {
+func relate(model, library outcome.Outcome) []string {
 	var kinds []string
-	if library == verdict.Failed {
+	if library == outcome.Failed {
 		kinds = append(kinds, libraryFails)
 	}
 	switch {
-	case model == verdict.Passed && library == verdict.Inconclusive:
+	case model == outcome.Passed && library == outcome.Inconclusive:
 		return []string{unverified}
-	case model == library, library == verdict.Inconclusive:
+	case model == library, library == outcome.Inconclusive:
 		return kinds
-	case model == verdict.Passed:
+	case model == outcome.Passed:
 		return append(kinds, falsePass)
-	case model == verdict.Failed:
+	case model == outcome.Failed:
 		return append(kinds, falseFailure)
 	}
 	return append(kinds, unmeasured)
@@ -73,7 +74,7 @@ func runPairs(ctx context.Context, l *pairLab, s *Scenario) map[pairFinding]stri
 	for i := range s.plan.Steps {
 		planned := &s.plan.Steps[i]
 		step := r.runStep(ctx, planned)
-		if len(step.Checks) < len(planned.Assert) || len(step.Checks) == 0 && step.Outcome != verdict.Passed {
+		if len(step.Checks) < len(planned.Assert) || len(step.Checks) == 0 && step.Outcome != outcome.Passed {
 			ginkgo.Fail(fmt.Sprintf("step %d did not run: %s", step.Number, step.Message))
 		}
 		checks := map[string]verdict.CheckResult{}

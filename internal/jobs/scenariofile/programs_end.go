@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/program"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
-	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -20,7 +20,7 @@ func (ps *programSet) judgeEnding(
 	show := func(percent int64) { ps.step.progress(fmt.Sprintf("searching the output, %d%%", percent)) }
 	checks, err := p.Judge(ctx, kind, want, e, show)
 	ps.step.Checks = append(ps.step.Checks, checks...)
-	if verdict.WorstOf(checks) != verdict.Passed {
+	if verdict.WorstOf(checks) != outcome.Passed {
 		ps.step.note(p.LastLines()...)
 	}
 	return err
@@ -53,7 +53,7 @@ func (ps *programSet) endAndJudge(ctx context.Context, p *program.Program, s *pl
 func (ps *programSet) closeAll(ctx context.Context) {
 	s := ps.step
 	open := slices.DeleteFunc(slices.Clone(ps.background), func(p *program.Program) bool { return p.Closed })
-	if s.Outcome != verdict.Passed {
+	if s.Outcome != outcome.Passed {
 		for _, p := range open {
 			if p.Tail() != "" {
 				s.Message += "\n" + strings.Join(p.LastLines(), "\n")
@@ -65,12 +65,12 @@ func (ps *programSet) closeAll(ctx context.Context) {
 	checked := len(s.Checks)
 	for _, p := range slices.Backward(open) {
 		if err := ps.stopNormally(ctx, "end", p, p.At, ps.showWaiting(p, stopTime)); err != nil {
-			s.Outcome, lines = verdict.Inconclusive, append(lines, fmt.Sprintf("%s: %v", p.At, err))
+			s.Outcome, lines = outcome.Inconclusive, append(lines, fmt.Sprintf("%s: %v", p.At, err))
 		}
 	}
 	for i := checked; i < len(s.Checks); i++ {
-		if c := &s.Checks[i]; c.Outcome != verdict.Passed {
-			s.Outcome = condition.Worst(s.Outcome, c.Outcome)
+		if c := &s.Checks[i]; c.Outcome != outcome.Passed {
+			s.Outcome = outcome.Worst(s.Outcome, c.Outcome)
 			lines = append(lines, c.Problem(ps.file))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -34,7 +35,7 @@ func (p *waitProgress) describe(
 	conditions []topology.Check, checks []verdict.CheckResult, elapsed time.Duration,
 ) string {
 	clock := fmt.Sprintf("%.0fs of %v", elapsed.Seconds(), p.limit)
-	i := slices.IndexFunc(checks, func(c verdict.CheckResult) bool { return c.Outcome != verdict.Passed && !c.NoEvidence })
+	i := slices.IndexFunc(checks, func(c verdict.CheckResult) bool { return c.Outcome != outcome.Passed && !c.NoEvidence })
 	if i < 0 {
 		return clock
 	}

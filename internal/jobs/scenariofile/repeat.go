@@ -30,7 +30,7 @@ func (s *Scenario) hasModels() bool {
 // prepareRepeat appends the reason to the messages of the result and the step.
 func (s *Scenario) prepareRepeat() bool {
 	steps := s.Result.Steps
-	if s.Result.Outcome != verdict.Inconclusive || len(steps) == 0 || len(steps[len(steps)-1].undecidedModels) == 0 {
+	if s.Result.Outcome != outcome.Inconclusive || len(steps) == 0 || len(steps[len(steps)-1].undecidedModels) == 0 {
 		return false
 	}
 	last := &steps[len(steps)-1]

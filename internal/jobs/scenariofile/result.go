@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gateclients"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/mistakes"
@@ -21,7 +22,7 @@ type Result struct {
 	Name    string          `json:"name"`
 	Set     string          `json:"set,omitempty"` // KEY=VALUE of the compared configs or, without a comparison, of all Configs
 	Target  string          `json:"target"`
-	Outcome verdict.Outcome `json:"outcome"`
+	Outcome outcome.Outcome `json:"outcome"`
 	Message string          `json:"message,omitempty"` // why it did not pass
 	Seconds float64         `json:"seconds"`
 	Steps   []StepResult    `json:"steps"` // the steps that ran
@@ -65,7 +66,7 @@ type StepResult struct {
 	Number  int                   `json:"number"` // from 1
 	Name    string                `json:"name"`
 	Line    int                   `json:"line"`
-	Outcome verdict.Outcome       `json:"outcome"`
+	Outcome outcome.Outcome       `json:"outcome"`
 	Message string                `json:"message,omitempty"` // why it did not pass
 	Seconds float64               `json:"seconds"`
 	Checks  []verdict.CheckResult `json:"checks"`
@@ -95,7 +96,7 @@ func (s *StepResult) Text() string {
 		rows[i] = []string{"    " + c.Outcome.Mark() + " " + c.Kind, c.Metric + " " + c.Expected, cmp.Or(c.Observed, "not measured"), c.Note}
 	}
 	_ = textfmt.PrintTable(&text, rows, 3)
-	if s.Outcome == verdict.Passed {
+	if s.Outcome == outcome.Passed {
 		for _, note := range s.Notes {
 			_ = textfmt.PrintHanging(&text, "    ", note)
 		}
@@ -109,7 +110,7 @@ func (r *Result) WithoutEvidence() []string {
 	for i := range r.Steps {
 		s := &r.Steps[i]
 		for k := range s.Checks {
-			if c := &s.Checks[k]; c.NoEvidence && s.Outcome == verdict.Passed {
+			if c := &s.Checks[k]; c.NoEvidence && s.Outcome == outcome.Passed {
 				all = append(all, fmt.Sprintf("%s %s in step %d (%s)", c.Metric, c.Expected, s.Number, c.Note))
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/onsi/ginkgo/v2"
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/program"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
@@ -59,10 +60,10 @@ func newRun(s *Scenario, w Watcher) *run {
 }
 
 // all builds the lab and runs the steps until one does not pass.
-func (r *run) all(ctx context.Context) (verdict.Outcome, string) {
+func (r *run) all(ctx context.Context) (outcome.Outcome, string) {
 	defer r.Result.attachUntested()
-	if outcome, message := r.compareExpect(); outcome != verdict.Passed {
-		return outcome, message
+	if ended, message := r.compareExpect(); ended != outcome.Passed {
+		return ended, message
 	}
 	watch := machine.StartWatch()
 	err := r.setUp(ctx)
@@ -77,7 +78,7 @@ func (r *run) all(ctx context.Context) (verdict.Outcome, string) {
 		if load := watch.Before(time.Now()); load.Saturated() && time.Since(r.began) > settleTime {
 			message += fmt.Sprintf("\nmeanwhile, %v", load)
 		}
-		return verdict.Inconclusive, message
+		return outcome.Inconclusive, message
 	}
 	r.timeline.start(ctx, r.kernel)
 	defer r.heaps.close()
@@ -88,7 +89,7 @@ func (r *run) all(ctx context.Context) (verdict.Outcome, string) {
 	for i := range r.plan.Steps {
 		began := time.Now()
 		result := r.runStep(ctx, &r.plan.Steps[i])
-		if result.Outcome != verdict.Passed || i == len(r.plan.Steps)-1 {
+		if result.Outcome != outcome.Passed || i == len(r.plan.Steps)-1 {
 			r.programs.closeAll(ctx)
 		}
 		r.timeline.markStep(ctx, began, r.ledger.Tallies)
@@ -96,7 +97,7 @@ func (r *run) all(ctx context.Context) (verdict.Outcome, string) {
 		result.attach(r.lab.Scenario.Clients, r.ledger.Tallies)
 		r.ledger.CountStarted()
 		r.watcher.StepEnded(result)
-		if result.Outcome != verdict.Passed {
+		if result.Outcome != outcome.Passed {
 			return result.Outcome, result.Message
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/onsi/ginkgo/v2"
 	"github.com/onsi/ginkgo/v2/types"
 
-	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 )
 
 // Suite is the suite of the specs that [Register] makes.
@@ -45,7 +45,7 @@ func Register(scenarios []*Scenario, w Watcher) {
 // runSpec runs the scenario as the body of a spec.
 func (s *Scenario) runSpec(ctx context.Context, w Watcher) {
 	r := newRun(s, w)
-	s.Result.Outcome = verdict.Inconclusive
+	s.Result.Outcome = outcome.Inconclusive
 	s.Result.Steps = []StepResult{}
 	s.Result.Unchecked = nil
 	s.Result.AfterLastChange = nil
@@ -55,7 +55,7 @@ func (s *Scenario) runSpec(ctx context.Context, w Watcher) {
 	if s.prepareRepeat() { //nolint:contextcheck // the checks of a library have their own timeout
 		ginkgo.Skip("the run is repeated with libraries")
 	}
-	if s.Result.Outcome != verdict.Passed {
+	if s.Result.Outcome != outcome.Passed {
 		ginkgo.Fail(s.Result.Message)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/cause"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
@@ -35,7 +36,7 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 		found = cause.Find(r.collectEvidence(ctx, j.outOfMemory))
 	}
 	r.allowForShortage(s, j, found)
-	if r.step.Outcome != verdict.Passed {
+	if r.step.Outcome != outcome.Passed {
 		r.explain(j, found)
 		return r.step.StepResult
 	}
@@ -106,7 +107,7 @@ func (r *run) awaitConditions(ctx context.Context, s *plan.Step) error {
 		return err
 	}
 	r.ledger.EndWait()
-	untilHolds := verdict.WorstOf(until) == verdict.Passed
+	untilHolds := verdict.WorstOf(until) == outcome.Passed
 	if !untilHolds && !isUndecidable(until) {
 		r.step.note(fmt.Sprintf("until timed out after %v", s.Timeout))
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
@@ -22,10 +23,10 @@ func (r *run) heldBefore(ctx context.Context, s *plan.Step, before verdict.Group
 	var checks []verdict.CheckResult
 	for i := range s.Until {
 		c := r.check(ctx, "until", &s.Until[i], start)
-		if c.Outcome != verdict.Passed && !c.NoEvidence {
+		if c.Outcome != outcome.Passed && !c.NoEvidence {
 			return nil
 		}
-		c.Outcome = verdict.Inconclusive
+		c.Outcome = outcome.Inconclusive
 		c.NoEvidence = true
 		c.Note = fmt.Sprintf("it holds before %s has connected: wait for the new clients", strings.Join(s.Names, ", "))
 		checks = append(checks, c)

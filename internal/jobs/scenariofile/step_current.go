@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
@@ -55,7 +56,7 @@ func (c *currentStep) unmetChecks() []verdict.Unmet {
 
 // failedMetric returns the family of the first client metric that is why the last step did not pass, or "".
 func (c *currentStep) failedMetric() string {
-	if c.StepResult == nil || c.Outcome == verdict.Passed {
+	if c.StepResult == nil || c.Outcome == outcome.Passed {
 		return ""
 	}
 	for _, u := range c.unmetChecks() {

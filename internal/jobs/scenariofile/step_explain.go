@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/cause"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
@@ -19,7 +20,7 @@ func (r *run) explain(j *judgement, found cause.Findings) {
 	others := r.reportCauses(found.All)
 	groups := r.groups()
 	r.step.Notes = slices.Concat(groups.LastErrors(), groups.SlowestRequests(r.step.Checks), r.step.Notes, others)
-	isExcused := j.outcome != verdict.Inconclusive && r.step.Outcome == verdict.Inconclusive
+	isExcused := j.outcome != outcome.Inconclusive && r.step.Outcome == outcome.Inconclusive
 	switch {
 	case j.cpuShortage == nil:
 	case isExcused || j.isFencedByLoad:
@@ -33,7 +34,7 @@ func (r *run) explain(j *judgement, found cause.Findings) {
 // reportCauses gives a step that did not pass the findings that explain it. It returns the texts of the others.
 func (r *run) reportCauses(found []verdict.Finding) (others []string) {
 	failure := verdict.Failure{Plan: r.plan, Groups: r.groups(), Checks: r.step.unmetChecks()}
-	isProgramLate := len(failure.Checks) == 0 && r.step.planned.Does.Waits && r.step.Outcome == verdict.Failed
+	isProgramLate := len(failure.Checks) == 0 && r.step.planned.Does.Waits && r.step.Outcome == outcome.Failed
 	if isProgramLate {
 		failure.Checks = []verdict.Unmet{{}}
 	}
@@ -61,7 +62,7 @@ func firstLines(lines []string, noun string) []string {
 // connected. Connections that were open can survive a change that keeps new ones out.
 func (r *run) withoutCause() []string {
 	checks := slices.DeleteFunc(r.step.unmetChecks(), func(u verdict.Unmet) bool { return u.Condition == nil })
-	if r.step.Outcome != verdict.Failed || len(checks) == 0 || len(r.step.Causes) > 0 {
+	if r.step.Outcome != outcome.Failed || len(checks) == 0 || len(r.step.Causes) > 0 {
 		return nil
 	}
 	lines := []string{"no cause was found"}
@@ -109,7 +110,7 @@ func (r *run) reportCloseReasons() {
 func (r *run) describeProblems(lines []string) {
 	for k := range r.step.Checks {
 		c := &r.step.Checks[k]
-		if c.Outcome != verdict.Passed && (!c.NoEvidence || r.step.Outcome == verdict.Inconclusive) {
+		if c.Outcome != outcome.Passed && (!c.NoEvidence || r.step.Outcome == outcome.Inconclusive) {
 			lines = append(lines, c.Problem(r.Result.File))
 		}
 	}

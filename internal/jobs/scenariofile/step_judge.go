@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/cause"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
@@ -17,7 +18,7 @@ import (
 
 // judgement is how a step has ended, before its causes are known.
 type judgement struct {
-	outcome  verdict.Outcome
+	outcome  outcome.Outcome
 	err      error    // of the action or the wait
 	problems []string // what has gone wrong besides the conditions
 
@@ -39,10 +40,10 @@ func (r *run) judge(ctx context.Context, s *plan.Step, err error) *judgement {
 		j.err = errors.New("interrupted")
 	}
 	if j.err != nil {
-		r.step.Outcome = verdict.Inconclusive
+		r.step.Outcome = outcome.Inconclusive
 		j.problems = []string{fmt.Sprintf("%s: %v", s.At, j.err)}
 		if _, failed := errors.AsType[verdict.FailedError](j.err); failed {
-			r.step.Outcome = verdict.Failed
+			r.step.Outcome = outcome.Failed
 		}
 	}
 	r.judgeResources(ctx, s, j)
@@ -60,24 +61,24 @@ func (r *run) judgeResources(ctx context.Context, s *plan.Step, j *judgement) {
 		r.counters.take(ctx, name, pid)
 	}
 	if short := r.outOfDescriptors(ctx, s); len(short) > 0 {
-		r.step.Outcome = verdict.Inconclusive
+		r.step.Outcome = outcome.Inconclusive
 		j.problems = append(short, j.problems...)
 	}
-	if r.step.Outcome != verdict.Passed {
+	if r.step.Outcome != outcome.Passed {
 		if shortage := templab.SpaceShortage(r.live); shortage != nil {
-			r.step.Outcome = verdict.Inconclusive
+			r.step.Outcome = outcome.Inconclusive
 			j.problems = slices.Insert(j.problems, 0, fmt.Sprintf("%s: not measured: %v", s.At, shortage))
 		}
 	}
 	j.isFencedByLoad = j.err == nil && j.cpuShortage != nil && r.hasUnplannedFencing(s)
 	if j.isFencedByLoad {
-		r.step.Outcome = verdict.Inconclusive
+		r.step.Outcome = outcome.Inconclusive
 		j.problems = append(j.problems,
 			fmt.Sprintf("%s: not measured: brokers were too slow to send heartbeats or metrics", s.At))
 	}
 	j.outOfMemory = r.heaps.outOfMemory(ctx, r.step)
 	if len(j.outOfMemory) > 0 {
-		r.step.Outcome = verdict.Failed
+		r.step.Outcome = outcome.Failed
 		j.problems = append(j.problems, fmt.Sprintf("%s: a broker ran out of memory", s.At))
 	}
 }
@@ -93,7 +94,7 @@ func (r *run) outOfDescriptors(ctx context.Context, s *plan.Step) []string {
 	for _, name := range r.lab.ClientBrokers() {
 		switch limit := r.counters.reachedDescriptorLimit(name); {
 		case limit == 0:
-		case r.step.Outcome == verdict.Passed:
+		case r.step.Outcome == outcome.Passed:
 			r.step.note(cause.DescriptorNote(r.lab.NodeNamed(name), limit))
 		case r.lab.NodeNamed(name).OpenFiles == 0: // a limit of the file is under test
 			ofMachine[name] = limit

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/cause"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
@@ -16,7 +17,7 @@ import (
 // needsCauses reports whether the step has not passed, or has a result that may hold only for lack of CPU time. The
 // evidence of any other step is not collected, because that takes time.
 func (r *run) needsCauses(s *plan.Step, j *judgement) bool {
-	return j.outcome != verdict.Passed || len(r.doubtfulPasses(s, j, nil)) > 0
+	return j.outcome != outcome.Passed || len(r.doubtfulPasses(s, j, nil)) > 0
 }
 
 // allowForShortage makes the results inconclusive that a lack of CPU time can explain, unless the step has a cause that
@@ -24,13 +25,13 @@ func (r *run) needsCauses(s *plan.Step, j *judgement) bool {
 func (r *run) allowForShortage(s *plan.Step, j *judgement, found cause.Findings) {
 	switch {
 	case j.cpuShortage == nil, found.IsCertain:
-	case j.outcome == verdict.Passed:
+	case j.outcome == outcome.Passed:
 		for _, c := range r.doubtfulPasses(s, j, found.FullLimits) {
-			c.Outcome = verdict.Inconclusive
+			c.Outcome = outcome.Inconclusive
 			c.Note = "it may hold only because the lab was slowed: " + j.cpuShortage.Evidence
-			r.step.Outcome = verdict.Inconclusive
+			r.step.Outcome = outcome.Inconclusive
 		}
-	case j.outcome == verdict.Failed && len(j.outOfMemory) == 0:
+	case j.outcome == outcome.Failed && len(j.outOfMemory) == 0:
 		r.excuseLateness(s, j.err, j.cpuWait, j.cpuShortage, found.FullLimits)
 	}
 }
@@ -49,7 +50,7 @@ func (r *run) doubtfulPasses(s *plan.Step, j *judgement, full []verdict.FullLimi
 	var doubtful []*verdict.CheckResult
 	for i := range checks {
 		c := &checks[i]
-		mayBeSlowed := c.Outcome == verdict.Passed && groups.MayHoldBySlowness(&conditions[i], c, cpuWait, nil)
+		mayBeSlowed := c.Outcome == outcome.Passed && groups.MayHoldBySlowness(&conditions[i], c, cpuWait, nil)
 		if mayBeSlowed && groups.MayHoldBySlowness(&conditions[i], c, cpuWait, full) {
 			doubtful = append(doubtful, c)
 		}
@@ -80,14 +81,14 @@ func (r *run) excuseLateness(
 		if i >= first {
 			condition = &conditions[i-first]
 		}
-		isUnexplained := c.Outcome == verdict.Failed && !groups.LimitsExplain(condition, c, full)
+		isUnexplained := c.Outcome == outcome.Failed && !groups.LimitsExplain(condition, c, full)
 		if isUnexplained && groups.IsOnlyLate(condition, c, wait) {
-			c.Outcome = verdict.Inconclusive
+			c.Outcome = outcome.Inconclusive
 			c.Note = shortage.Evidence
 		}
 	}
-	if verdict.WorstOf(r.step.Checks) != verdict.Failed {
-		r.step.Outcome = verdict.Inconclusive
+	if verdict.WorstOf(r.step.Checks) != outcome.Failed {
+		r.step.Outcome = outcome.Inconclusive
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/wait"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
@@ -34,14 +35,14 @@ func (r *run) await(ctx context.Context, s *plan.Step) ([]verdict.CheckResult, e
 		held.add(checks)
 		r.ledger.NoteUntil(verdict.HoldForNow(checks))
 		r.step.progress(waiting.describe(s.Until, checks, time.Since(began)))
-		return len(checks) > 0 && verdict.WorstOf(checks) == verdict.Passed || isUndecidable(checks), nil
+		return len(checks) > 0 && verdict.WorstOf(checks) == outcome.Passed || isUndecidable(checks), nil
 	}
 	decided, err := wait.PollAt(ctx, r.pollPause(), limit, isDecided)
 	if decided || err != nil {
 		return checks, err
 	}
 	r.stopWaiting(ctx, s.Until, checks)
-	isOpen := func() bool { return verdict.HoldForNow(checks) && verdict.WorstOf(checks) != verdict.Passed }
+	isOpen := func() bool { return verdict.HoldForNow(checks) && verdict.WorstOf(checks) != outcome.Passed }
 	if isOpen() { // the conditions have held in time, but the clients in flight may need longer than a short timeout
 		_, err = wait.PollAt(ctx, r.pollPause(), r.ledger.FlightTimeout(), func() (bool, error) {
 			_, refreshErr := isDecided()
@@ -54,7 +55,7 @@ func (r *run) await(ctx context.Context, s *plan.Step) ([]verdict.CheckResult, e
 // stopWaiting judges the bounds on errors and denied that still wait without the clients that are not due.
 func (r *run) stopWaiting(ctx context.Context, conditions []topology.Check, checks []verdict.CheckResult) {
 	for i := range checks {
-		if c := &checks[i]; c.Awaits != "" && c.Outcome != verdict.Failed && verdict.CountsErrors(&conditions[i]) {
+		if c := &checks[i]; c.Awaits != "" && c.Outcome != outcome.Failed && verdict.CountsErrors(&conditions[i]) {
 			r.ledger.StopWaiting(&conditions[i])
 			*c = r.check(ctx, c.Kind, &conditions[i], r.groups())
 		}
@@ -82,7 +83,7 @@ func isUndecidable(checks []verdict.CheckResult) bool {
 	hasFinal := false
 	for i := range checks {
 		c := &checks[i]
-		mayChange := !c.Final && !c.NoEvidence && c.Outcome != verdict.Passed
+		mayChange := !c.Final && !c.NoEvidence && c.Outcome != outcome.Passed
 		if mayChange {
 			return false
 		}
@@ -154,7 +155,7 @@ func mustStayZero(conditions []topology.Check, checks []verdict.CheckResult) []b
 	must := make([]bool, len(checks))
 	for i := range checks {
 		isZero := checks[i].Value != nil && *checks[i].Value == 0
-		holdsAtZero := conditions[i].Metric.Counter && checks[i].Outcome != verdict.Failed && isZero
+		holdsAtZero := conditions[i].Metric.Counter && checks[i].Outcome != outcome.Failed && isZero
 		must[i] = holdsAtZero && extendsStep
 	}
 	return must
@@ -177,7 +178,7 @@ func (h earlyHolds) advice(conditions []topology.Check, last []verdict.CheckResu
 	for i := range last {
 		c := &last[i]
 		hasOwnHint := verdict.Unmet{Condition: &conditions[i], Result: c}.Overshot()
-		if h[i] != "" && c.Outcome == verdict.Failed && !hasOwnHint {
+		if h[i] != "" && c.Outcome == outcome.Failed && !hasOwnHint {
 			lines = append(lines, fmt.Sprintf("%s %s held only while waiting for %s: if the lab is right, write the value "+
 				"that holds once they have connected", c.Metric, c.Expected, h[i]))
 		}

@@ -6,25 +6,26 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/wait"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 )
 
 // finish returns the outcome of a run whose steps have all passed. It lists what they have left unchecked, which makes
 // the run inconclusive.
-func (r *run) finish(ctx context.Context) (verdict.Outcome, string) {
+func (r *run) finish(ctx context.Context) (outcome.Outcome, string) {
 	unread := r.groups().UnreadPartitions() // before the wait, in which a session could time out
 	if err := r.awaitEvidence(ctx); err != nil {
-		return verdict.Inconclusive, fmt.Sprintf("%s: after the last step: %v", r.Result.File, err)
+		return outcome.Inconclusive, fmt.Sprintf("%s: after the last step: %v", r.Result.File, err)
 	}
 	r.Result.Unchecked = slices.Concat(r.ledger.Unchecked(), r.ledger.Unstarted(), unread, r.plan.Unchecked)
 	r.Result.AfterLastChange = r.ledger.Reach()
 	if len(r.Result.Unchecked) == 0 {
-		return verdict.Passed, ""
+		return outcome.Passed, ""
 	}
 	r.Result.isOnlyUnchecked = true
 	heading := r.Result.File + ": all steps passed, but not everything was checked:"
-	return verdict.Inconclusive, strings.Join(append([]string{heading}, r.Result.Unchecked...), "\nnot checked: ")
+	return outcome.Inconclusive, strings.Join(append([]string{heading}, r.Result.Unchecked...), "\nnot checked: ")
 }
 
 // awaitEvidence watches the clients after the last step, which may have ended while some were in flight, or before each

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclimpact"
 	"github.com/brokerlab/brokerlab/internal/observe/snapshot"
-	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // impactReport is the result of acls diff --connections.
@@ -22,7 +22,7 @@ type impactReport struct {
 }
 
 // outcome returns the result as a word.
-func (r *impactReport) outcome() condition.Outcome { return condition.OfReview(r.Losing, r.Unproven) }
+func (r *impactReport) outcome() outcome.Outcome { return outcome.OfReview(r.Losing, r.Unproven) }
 
 // runImpact is --connections.
 func (o *aclsDiffOptions) runImpact(ctx context.Context, env cli.Env, args []string) error {

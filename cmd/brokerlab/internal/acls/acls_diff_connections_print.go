@@ -9,10 +9,10 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclimpact"
 	"github.com/brokerlab/brokerlab/internal/observe/history"
-	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // How much the text lists without --all.
@@ -162,9 +162,9 @@ func (r *impactReport) printAddresses(w wrapped, title string, addresses []aclim
 }
 
 // printVerdict writes the outcome of a check, and what keeps it from passing. Those texts must be safe for a terminal.
-func printVerdict(w wrapped, ended condition.Outcome, result string, unproven []string) {
+func printVerdict(w wrapped, ended outcome.Outcome, result string, unproven []string) {
 	end := "."
-	if ended != condition.Failed && len(unproven) > 0 {
+	if ended != outcome.Failed && len(unproven) > 0 {
 		end = ", but:"
 	}
 	w.line("", strings.ToUpper(string(ended))+": "+result+end)

@@ -11,23 +11,23 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclimpact"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalog"
-	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // logReport is the result of acls diff --log, and its JSON document.
 type logReport struct {
-	Outcome     condition.Outcome `json:"outcome"`
-	Checked     int               `json:"checked"` // distinct allowed requests
-	Denied      int               `json:"denied"`
-	Requests    []loggedRequest   `json:"requests"`
-	Unexercised []lostPermission  `json:"unexercised"`
-	Warnings    []string          `json:"warnings"`
-	Unproven    []string          `json:"unproven"`
-	Notes       []string          `json:"notes"`
-	Log         *kafkalog.Log     `json:"log"`
+	Outcome     outcome.Outcome  `json:"outcome"`
+	Checked     int              `json:"checked"` // distinct allowed requests
+	Denied      int              `json:"denied"`
+	Requests    []loggedRequest  `json:"requests"`
+	Unexercised []lostPermission `json:"unexercised"`
+	Warnings    []string         `json:"warnings"`
+	Unproven    []string         `json:"unproven"`
+	Notes       []string         `json:"notes"`
+	Log         *kafkalog.Log    `json:"log"`
 
 	losses []audit.Change
 	all    bool
@@ -84,7 +84,7 @@ func (o *aclsDiffOptions) runLog(ctx context.Context, env cli.Env, args []string
 	r := newLogReport(result, traffic.Log)
 	r.all = o.all
 	r.Unproven = append(r.Unproven, shownAll(slices.Concat(sides.Unproven(traffic.HasPrincipal), doubts, sides.CreationProblems()))...)
-	r.Outcome = condition.OfReview(r.Denied, r.Unproven)
+	r.Outcome = outcome.OfReview(r.Denied, r.Unproven)
 	return cli.Verdict(r.Outcome, o.printCheck(env.Stdout, r.Outcome, r.print, func(out io.Writer) error { return cli.PrintJSON(out, r) }))
 }
 

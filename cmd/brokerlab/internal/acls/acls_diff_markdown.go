@@ -7,8 +7,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
-	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // The limits of one part of a pull request comment. GitHub allows 65,536 characters in all.
@@ -58,7 +58,7 @@ func (r *diffReport) printMarkdown(out io.Writer) error {
 }
 
 // printCheck writes the result of --connections or --log in the chosen format. In Markdown it is the text as a code block.
-func (o *aclsDiffOptions) printCheck(out io.Writer, ended condition.Outcome, asText, asJSON func(io.Writer) error) error {
+func (o *aclsDiffOptions) printCheck(out io.Writer, ended outcome.Outcome, asText, asJSON func(io.Writer) error) error {
 	if o.format == cli.FormatJSON {
 		return asJSON(out)
 	} else if o.format != cli.FormatMarkdown {

@@ -10,12 +10,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclcommand"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclimpact"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/kafka/toolcommand"
-	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // diffReport is the result of acls diff.
@@ -85,20 +85,20 @@ func (r *diffReport) unevaluated() int {
 
 func (r *diffReport) hasChanges() bool { return len(r.changes)+r.unevaluated() > 0 }
 
-func (r *diffReport) outcome() condition.Outcome {
+func (r *diffReport) outcome() outcome.Outcome {
 	isUnreadable := len(r.doubts) > 0 && r.doubts[0].Weight == aclsource.Unreadable
 	switch {
 	case r.hasChanges() && !isUnreadable:
-		return condition.Failed
+		return outcome.Failed
 	case len(r.doubts) > 0:
-		return condition.Inconclusive
+		return outcome.Inconclusive
 	}
-	return condition.Passed
+	return outcome.Passed
 }
 
 func (r *diffReport) summary() string {
 	var parts []string
-	if r.hasChanges() && r.outcome() == condition.Inconclusive {
+	if r.hasChanges() && r.outcome() == outcome.Inconclusive {
 		parts = append(parts, "INCONCLUSIVE: not all of the change could be read.")
 	}
 	switch groups := len(r.groups(r.changes)); {

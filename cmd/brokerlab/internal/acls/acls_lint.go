@@ -14,12 +14,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/acltraffic"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalog"
-	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // findingsPerKind is how many findings of one kind the text output shows without --all.
@@ -113,7 +113,7 @@ func (o *aclsLintOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
-	return cli.Verdict(condition.OfReview(result.Count(), result.Unproven), o.print(env, review.After, result))
+	return cli.Verdict(outcome.OfReview(result.Count(), result.Unproven), o.print(env, review.After, result))
 }
 
 // loadSides returns a review that has an old side only with --base.
@@ -147,7 +147,7 @@ func (o *aclsLintOptions) print(env cli.Env, s *aclsource.Setup, result aclexpla
 	if o.base != "" {
 		total = fmt.Sprintf("New findings: %d in %s.", result.Count(), textfmt.Plural(len(s.ACLs), "ACL"))
 	}
-	if condition.OfReview(result.Count(), result.Unproven) == condition.Inconclusive {
+	if outcome.OfReview(result.Count(), result.Unproven) == outcome.Inconclusive {
 		total = "INCONCLUSIVE: not everything was checked. " + total
 	}
 	remarks := slices.DeleteFunc(slices.Clone(result.Findings), func(f aclexplain.Finding) bool { return !f.IsRemark() })

@@ -13,12 +13,12 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/applications"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalog"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
-	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // applicationReport is the document of connections clients --log.
@@ -28,7 +28,7 @@ type applicationReport struct {
 	FailedLogins []kafkalog.FailedLogin      `json:"failedLogins"`
 	Hidden       int                         `json:"hiddenNodeClients"` // the clients within brokers and controllers
 	UpgradeTo    string                      `json:"upgradeTo,omitempty"`
-	Outcome      condition.Outcome           `json:"outcome,omitempty"`
+	Outcome      outcome.Outcome             `json:"outcome,omitempty"`
 	Doubts       []string                    `json:"doubts,omitempty"` // each prevents a pass
 }
 
@@ -103,7 +103,7 @@ func (o *connectionsOptions) printApplications(env cli.Env, log *kafkalog.Log, t
 		doubts := mapSlice(r.Doubts, func(doubt string) string { return textfmt.Hanging("Not checked: ", doubt+".") })
 		_, err = fmt.Fprint(env.Stdout, strings.Join(mapSlice(shown, applicationText), ""), result, "\n", strings.Join(doubts, ""), textfmt.Hanging("Logs: ", log.Summary()+"."))
 	}
-	return cli.Verdict(cmp.Or(r.Outcome, condition.Passed), err)
+	return cli.Verdict(cmp.Or(r.Outcome, outcome.Passed), err)
 }
 
 // selectsAddress reports whether --client-address, which is valid, is absent or has an address.
@@ -122,12 +122,12 @@ func (o *connectionsOptions) excludes(a *applications.Application) bool {
 // checkUpgrade sets the outcome and the doubts, and returns what is printed of them.
 func (r *applicationReport) checkUpgrade() (refused []*applications.Application, result string) {
 	refused, r.Doubts = applications.CheckUpgrade(r.Log, r.Applications)
-	r.Outcome = condition.OfReview(len(refused), r.Doubts)
+	r.Outcome = outcome.OfReview(len(refused), r.Doubts)
 	all := textfmt.Plural(len(r.Applications), "application")
 	switch r.Outcome {
-	case condition.Passed:
+	case outcome.Passed:
 		return nil, fmt.Sprintf("Kafka %s accepts the request versions of %s. This holds for these logs only.", r.UpgradeTo, all)
-	case condition.Failed:
+	case outcome.Failed:
 		return refused, fmt.Sprintf("Kafka %s would refuse %d of %s.", r.UpgradeTo, len(refused), all)
 	default:
 		return nil, "Inconclusive: the logs do not show whether Kafka " + r.UpgradeTo + " would refuse an application."

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
@@ -41,7 +42,7 @@ func (e *Evidence) delayFindings(l *netlab.LinkStatus) []verdict.Finding {
 			if family == "admission" {
 				least *= time.Duration(e.setupRoundTrips(g.Spec))
 			}
-			exceedsBound := c.Check(condition.AtLeast(least.Seconds(), "")).Outcome == condition.Failed
+			exceedsBound := c.Check(condition.AtLeast(least.Seconds(), "")).Outcome == outcome.Failed
 			return plan.Covers(c, g.Spec.Name) && exceedsBound
 		})
 		if len(harmed) > 0 {

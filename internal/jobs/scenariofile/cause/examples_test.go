@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -58,7 +59,7 @@ func accessExamples() []example {
 			lab: brokerWith(authorizer) + allWrite + alice, steps: []string{"{connect: a, until: {denied: '> 0'}}"},
 			observe: func(e *Evidence) {
 				e.Groups[0].Counts[fleet.CountResponses] = 5
-				failed := &verdict.CheckResult{Outcome: verdict.Failed, Value: new(0.0)}
+				failed := &verdict.CheckResult{Outcome: outcome.Failed, Value: new(0.0)}
 				e.Unmet = []verdict.Unmet{{Condition: &e.Step.Until[0], Result: failed}}
 			},
 			want: "allow WRITE TOPIC:t [a] step 0",
@@ -69,7 +70,7 @@ func accessExamples() []example {
 			steps: []string{connectGroup, "{password: {alice: fresh}, for: 2s, assert: {a.connected: 0}}"},
 			observe: func(e *Evidence) {
 				e.Groups[0].Connected = 2
-				failed := &verdict.CheckResult{Outcome: verdict.Failed, Value: new(2.0)}
+				failed := &verdict.CheckResult{Outcome: outcome.Failed, Value: new(2.0)}
 				e.Unmet = []verdict.Unmet{{Condition: &e.Step.Assert[0], Result: failed}}
 			},
 			want: "config connections.max.reauth.ms [a] step 2",

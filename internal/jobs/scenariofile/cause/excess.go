@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
@@ -70,11 +71,11 @@ func attempts(g *verdict.Group) int { return g.Counts[fleet.CountAttempts] }
 // tooHigh returns the conditions on these metrics that have failed, and would hold for a lower value.
 func (e *Evidence) tooHigh(metrics ...string) []verdict.Unmet {
 	return slices.DeleteFunc(slices.Clone(e.Unmet), func(u verdict.Unmet) bool {
-		hasFailed := u.Condition != nil && u.Result.Outcome == verdict.Failed && u.Result.Value != nil
+		hasFailed := u.Condition != nil && u.Result.Outcome == outcome.Failed && u.Result.Value != nil
 		if !hasFailed || !slices.Contains(metrics, u.Condition.Metric.Name) {
 			return true
 		}
-		return u.Condition.Check(condition.Between(0, *u.Result.Value, "")).Outcome == condition.Failed
+		return u.Condition.Check(condition.Between(0, *u.Result.Value, "")).Outcome == outcome.Failed
 	})
 }
 

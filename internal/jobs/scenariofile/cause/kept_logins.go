@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
@@ -34,7 +35,7 @@ func keptLogins(e *Evidence) []verdict.Finding {
 // expectsLostConnections reports whether a condition has failed, and could have held if clients had been thrown out.
 func expectsLostConnections(u verdict.Unmet) bool {
 	c := u.Condition
-	if c == nil || c.Metric.Prefix != condition.GroupPrefix || u.Result.Outcome != verdict.Failed {
+	if c == nil || c.Metric.Prefix != condition.GroupPrefix || u.Result.Outcome != outcome.Failed {
 		return false
 	}
 	if slices.Contains([]string{"failed", "dropped", "waiting"}, c.Metric.Name) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -77,7 +78,7 @@ func fromBalancer(connections int64) *Limits {
 
 // failAssert makes the step's first assertion fail with this value.
 func failAssert(e *Evidence, value float64) {
-	e.Unmet = []verdict.Unmet{{Condition: &e.Step.Assert[0], Result: &verdict.CheckResult{Outcome: verdict.Failed, Value: &value}}}
+	e.Unmet = []verdict.Unmet{{Condition: &e.Step.Assert[0], Result: &verdict.CheckResult{Outcome: outcome.Failed, Value: &value}}}
 }
 
 // selected returns the causes that a step with this evidence reports.

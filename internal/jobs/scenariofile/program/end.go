@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -106,10 +107,10 @@ func (p *Program) Judge(ctx context.Context, kind string, want *topology.Exit, e
 	check := func(key string, at topology.Position, expected, observed string, passed bool) verdict.CheckResult {
 		c := verdict.CheckResult{
 			Kind: kind, Line: at.Line, Column: at.Column, Metric: strings.TrimPrefix(p.Name+"."+key, "."),
-			Expected: expected, Observed: observed, Outcome: verdict.Failed, Note: "the " + p.Title, Late: e.late,
+			Expected: expected, Observed: observed, Outcome: outcome.Failed, Note: "the " + p.Title, Late: e.late,
 		}
 		if passed {
-			c.Outcome = verdict.Passed
+			c.Outcome = outcome.Passed
 		}
 		return c
 	}
@@ -117,7 +118,7 @@ func (p *Program) Judge(ctx context.Context, kind string, want *topology.Exit, e
 	status := check("status", want.StatusAt, "= "+strconv.Itoa(want.Status), strings.ReplaceAll(observed, exitPrefix, ""), passed)
 	switch {
 	case want.AnyStatus:
-		status.Expected, status.Observed, status.Outcome = "any", observed, verdict.Passed
+		status.Expected, status.Observed, status.Outcome = "any", observed, outcome.Passed
 	case e.late:
 		status.Observed, status.Note = "still running", fmt.Sprintf("the %s, %s", p.Title, strings.TrimPrefix(observed, "still running "))
 		if len(e.left) > 0 {
@@ -126,10 +127,10 @@ func (p *Program) Judge(ctx context.Context, kind string, want *topology.Exit, e
 	case want.MustRun && !e.signalled && len(e.left) == 0:
 		status.Expected = "still running"
 		status.Observed = "ended with " + observed
-		status.Outcome = verdict.Failed
+		status.Outcome = outcome.Failed
 		status.Note = fmt.Sprintf("the %s had ended before stop: for one that ends by itself, use await", p.Title)
 	case passed && len(e.left) > 0:
-		status.Outcome, status.Observed = verdict.Inconclusive, ""
+		status.Outcome, status.Observed = outcome.Inconclusive, ""
 		status.Note = fmt.Sprintf("the %s ended before %s, whose exit status is lost: start it with exec, or wait for it", p.Title, processNames(e.left))
 	}
 	checks := []verdict.CheckResult{status}

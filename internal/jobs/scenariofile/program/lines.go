@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -110,11 +111,11 @@ func (p *Program) judgeOutput(kind string, c *topology.Check, ended bool) verdic
 	}
 	r := verdict.CheckResult{
 		Kind: kind, Line: c.At.Line, Column: c.At.Column, Metric: c.Prefix + "." + c.Metric.Name, Expected: expected + shortPattern(c.Line.String()),
-		Observed: "no such line", Outcome: verdict.Failed, Note: fmt.Sprintf("%d new lines of the %s", lines.count, p.Title),
+		Observed: "no such line", Outcome: outcome.Failed, Note: fmt.Sprintf("%d new lines of the %s", lines.count, p.Title),
 	}
 	line := lines.matchOf(c, forbidden || ended)
 	if (line == nil) == forbidden {
-		r.Outcome = verdict.Passed
+		r.Outcome = outcome.Passed
 	}
 	if line != nil {
 		r.Observed = "a line"
@@ -123,7 +124,7 @@ func (p *Program) judgeOutput(kind string, c *topology.Check, ended bool) verdic
 	}
 	r.Late = !ended
 	if why := p.whyOutputIsUnknown(forbidden); why != "" {
-		r.Outcome = verdict.Inconclusive
+		r.Outcome = outcome.Inconclusive
 		r.Observed = ""
 		r.Note = why
 	}

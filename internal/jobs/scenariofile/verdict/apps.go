@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/internal/step/health"
@@ -118,7 +119,7 @@ func (g *Group) slotRaceNote() []string {
 // IsLateIn reports whether a condition is about the group's delay, and did not pass.
 func (g *Group) IsLateIn(c CheckResult) bool {
 	metric := strings.TrimPrefix(c.Metric, g.Spec.Name+".")
-	return g.Spec.App != nil && c.Outcome != Passed && plan.Family(metric) == "delay"
+	return g.Spec.App != nil && c.Outcome != outcome.Passed && plan.Family(metric) == "delay"
 }
 
 // SlowestRequests explains the conditions on delay that did not pass, for the groups that work again.

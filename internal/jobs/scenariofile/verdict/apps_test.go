@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/internal/step/health"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -40,15 +41,15 @@ func TestWhatStillWaitsCountsInDelayWithItsAge(t *testing.T) {
 	for _, c := range []struct {
 		finished, waiting []time.Duration
 		condition         string
-		want              Outcome
+		want              outcome.Outcome
 	}{
-		{seconds(0.1, 0.2), seconds(0.05), "delay.max < 1s", Passed},
-		{seconds(0.1, 6), nil, "delay.max < 5s", Failed},
-		{seconds(0.1), seconds(6), "delay.max < 5s", Failed},
-		{seconds(0.1), seconds(6), "delay.max > 5s", Passed},
-		{seconds(0.1, 4), seconds(3), "delay.max < 5s", Inconclusive},
-		{seconds(0.1, 0.1, 9), seconds(3, 4, 5, 6), "delay.p50 < 1s", Failed},
-		{nil, nil, "delay.max < 5s", Inconclusive},
+		{seconds(0.1, 0.2), seconds(0.05), "delay.max < 1s", outcome.Passed},
+		{seconds(0.1, 6), nil, "delay.max < 5s", outcome.Failed},
+		{seconds(0.1), seconds(6), "delay.max < 5s", outcome.Failed},
+		{seconds(0.1), seconds(6), "delay.max > 5s", outcome.Passed},
+		{seconds(0.1, 4), seconds(3), "delay.max < 5s", outcome.Inconclusive},
+		{seconds(0.1, 0.1, 9), seconds(3, 4, 5, 6), "delay.p50 < 1s", outcome.Failed},
+		{nil, nil, "delay.max < 5s", outcome.Inconclusive},
 	} {
 		if got := (Groups{apps(c.finished, c.waiting)}).Check("assert", parseCheck(t, c.condition)); got.Outcome != c.want {
 			t.Errorf("%s for %v and waiting %v = %+v, want %s", c.condition, c.finished, c.waiting, got, c.want)
@@ -59,7 +60,7 @@ func TestWhatStillWaitsCountsInDelayWithItsAge(t *testing.T) {
 func TestAGrowingDelayWaitsForTheNextRecordOfItsLeader(t *testing.T) {
 	g := apps(seconds(0.1), seconds(3))
 	g.Round = time.Minute
-	if got := (Groups{g}).Check("assert", parseCheck(t, "delay.max < 5m")); got.Outcome != Inconclusive || got.Wait < g.Round {
+	if got := (Groups{g}).Check("assert", parseCheck(t, "delay.max < 5m")); got.Outcome != outcome.Inconclusive || got.Wait < g.Round {
 		t.Errorf("delay.max = %+v, want it to wait for a round", got)
 	}
 }
@@ -67,7 +68,7 @@ func TestAGrowingDelayWaitsForTheNextRecordOfItsLeader(t *testing.T) {
 func TestUnlistedRecordsKeepAPercentileFromPassing(t *testing.T) {
 	g := apps(seconds(0.1, 0.1, 0.1), seconds(60))
 	g.Health.Unlisted = 100
-	if got := (Groups{g}).Check("assert", parseCheck(t, "delay.p50 < 1s")); got.Outcome != Inconclusive {
+	if got := (Groups{g}).Check("assert", parseCheck(t, "delay.p50 < 1s")); got.Outcome != outcome.Inconclusive {
 		t.Errorf("delay.p50 = %+v, want it inconclusive", got)
 	}
 }
@@ -75,11 +76,11 @@ func TestUnlistedRecordsKeepAPercentileFromPassing(t *testing.T) {
 func TestAModelThatCannotFollowItsLibraryNeitherPassesNorFails(t *testing.T) {
 	g := apps(seconds(0.1), nil)
 	g.Health.Unmodelled = "why"
-	for text, want := range map[string]Outcome{
-		"working = 10": Inconclusive, "working = 0": Inconclusive, "errors = 0": Inconclusive, "delay.max < 1s": Inconclusive, "connections = 0": Passed,
+	for text, want := range map[string]outcome.Outcome{
+		"working = 10": outcome.Inconclusive, "working = 0": outcome.Inconclusive, "errors = 0": outcome.Inconclusive, "delay.max < 1s": outcome.Inconclusive, "connections = 0": outcome.Passed,
 	} {
 		got := (Groups{g}).Check("assert", parseCheck(t, text))
-		if got.Outcome != want || (len(got.Models) > 0) != (want == Inconclusive) {
+		if got.Outcome != want || (len(got.Models) > 0) != (want == outcome.Inconclusive) {
 			t.Errorf("%s = %+v, want %s", text, got, want)
 		}
 	}
@@ -117,7 +118,7 @@ func TestErrorsWithoutAResponseAreEvidenceOnlyOfErrors(t *testing.T) {
 	g := apps(nil, seconds(8))
 	g.Counts = counts{fleet.CountErrors: 8}
 	g.Health.OtherErrors = 8
-	for text, want := range map[string]Outcome{"errors > 0": Passed, "errors = 0": Failed, "denied = 0": Inconclusive, "responses > 0": Failed} {
+	for text, want := range map[string]outcome.Outcome{"errors > 0": outcome.Passed, "errors = 0": outcome.Failed, "denied = 0": outcome.Inconclusive, "responses > 0": outcome.Failed} {
 		if got := (Groups{g}).Check("assert", parseCheck(t, text)); got.Outcome != want {
 			t.Errorf("%s = %+v, want %s", text, got, want)
 		}
@@ -127,7 +128,7 @@ func TestErrorsWithoutAResponseAreEvidenceOnlyOfErrors(t *testing.T) {
 func TestARecordThatHasFailedIsNotMerelyUnderWay(t *testing.T) {
 	g := apps(seconds(3), seconds(1))
 	g.Health.Oldest = health.Operation{Request: "Produce", Wait: time.Second}
-	if got := (Groups{g}).Check("assert", parseCheck(t, "delay.max < 5s")); got.Outcome != Inconclusive {
+	if got := (Groups{g}).Check("assert", parseCheck(t, "delay.max < 5s")); got.Outcome != outcome.Inconclusive {
 		t.Errorf("delay.max = %+v, want it inconclusive", got)
 	}
 }
@@ -155,7 +156,7 @@ func TestOnlyAModelsOwnGapsCallForItsLibrary(t *testing.T) {
 		g.Counts = counts{fleet.CountResponses: 10}
 		c.change(g)
 		got := (Groups{g}).Check("assert", parseCheck(t, c.condition))
-		if models := UndecidedModels([]CheckResult{got}); got.Outcome != Inconclusive || (len(models) > 0) != c.isModels {
+		if models := UndecidedModels([]CheckResult{got}); got.Outcome != outcome.Inconclusive || (len(models) > 0) != c.isModels {
 			t.Errorf("%s: check = %+v, undecided models = %v", name, got, models)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -170,7 +171,7 @@ func (l *Ledger) Pass(results []CheckResult) {
 	checks := slices.Concat(l.step.Until, l.step.Assert)
 	results = results[len(results)-len(checks):]
 	for i := range results {
-		if results[i].Outcome == Passed && checks[i].Metric.Prefix == condition.GroupPrefix {
+		if results[i].Outcome == outcome.Passed && checks[i].Metric.Prefix == condition.GroupPrefix {
 			passed = append(passed, checks[i])
 			passedResults = append(passedResults, results[i])
 		}
@@ -235,7 +236,7 @@ func (g *Group) isMeasuredBy(c *topology.Check) bool {
 func (g *Group) describeHarm(passed []topology.Check) string {
 	isBounded := func(families ...string) bool {
 		return slices.ContainsFunc(passed, func(c topology.Check) bool {
-			isUpperBound := c.Check(condition.Exactly(math.MaxInt, "")).Outcome == condition.Failed
+			isUpperBound := c.Check(condition.Exactly(math.MaxInt, "")).Outcome == outcome.Failed
 			return isUpperBound && slices.Contains(families, plan.Family(c.Metric.Name))
 		})
 	}

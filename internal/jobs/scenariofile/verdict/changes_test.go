@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -36,7 +37,7 @@ func uncheckedAfter(t *testing.T, group, steps string, tally func() *fleet.Tally
 		l.Tallies = Tallies{"a": tally()}
 		l.Tallies["a"].Requests = p.Group("a").Behaviour != "idle"
 		l.noteTime(time.Now().Add(s.For))
-		l.Pass(slices.Repeat([]CheckResult{{Outcome: Passed}}, len(s.Until)+len(s.Assert)))
+		l.Pass(slices.Repeat([]CheckResult{{Outcome: outcome.Passed}}, len(s.Until)+len(s.Assert)))
 	}
 	return l.Unchecked()
 }
@@ -140,7 +141,7 @@ func TestAGroupThatNoConditionCoversIsUnchecked(t *testing.T) {
 	l := NewLedger(p)
 	l.Begin(&p.Steps[1])
 	l.Tallies = Tallies{"a": served(), "other": served()}
-	l.Pass([]CheckResult{{Outcome: Passed}})
+	l.Pass([]CheckResult{{Outcome: outcome.Passed}})
 	if got := l.Unchecked(); len(got) != 1 {
 		t.Errorf("unchecked = %q, want only the group other", got)
 	}
@@ -172,7 +173,7 @@ func TestTheChecksOfAnExitAreNotTakenForConditions(t *testing.T) {
 	l := NewLedger(p)
 	l.Begin(&p.Steps[1])
 	l.Tallies = Tallies{"a": served()}
-	l.Pass([]CheckResult{{Kind: "await", Outcome: Passed}, {Kind: "assert", Outcome: Inconclusive, NoEvidence: true}})
+	l.Pass([]CheckResult{{Kind: "await", Outcome: outcome.Passed}, {Kind: "assert", Outcome: outcome.Inconclusive, NoEvidence: true}})
 	if got := l.Unchecked(); len(got) != 1 {
 		t.Errorf("unchecked = %q, want the group, whose only condition had no evidence", got)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -178,7 +179,7 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	q := evaluation{Check: c, observed: &o, isUntil: until, groups: measured, all: all, total: t}
 	o.Gaps = q.gaps()
 	result := Judge(kind, c, q.percentIfShare(o))
-	if result.Outcome == Inconclusive {
+	if result.Outcome == outcome.Inconclusive {
 		result.Models, result.Final = q.undecidedModels(q.percentIfShare(o))
 		result.Final = result.Final || q.outlastsTimeout()
 	}

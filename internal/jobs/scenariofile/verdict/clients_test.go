@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -17,38 +18,38 @@ func TestACounterShowsItsDenominatorAndHasNoEvidenceWithoutOne(t *testing.T) {
 	for _, c := range []struct {
 		tally           fleet.Tally
 		condition, note string
-		want            Outcome
+		want            outcome.Outcome
 	}{
-		{fleet.Tally{Connected: 4, Opening: 2, Counts: counts{fleet.CountOpened: 4}}, "refused = 0", "0 of 4 attempts, 2 pending", Passed},
-		{fleet.Tally{Connected: 4}, "refused = 0", "no evidence: 0 of 0 attempts", Inconclusive},
-		{fleet.Tally{Opening: 3, Waiting: 3}, "failed < 2", "no evidence: 0 of 0 attempts, 3 pending", Inconclusive},
-		{fleet.Tally{Connected: 4}, "refused > 0", "0 of 0 attempts", Failed},
-		{fleet.Tally{Connected: 3, Counts: counts{fleet.CountDropped: 1}}, "dropped <= 1", "1 of 4 connections", Passed},
-		{fleet.Tally{Waiting: 3, Open: 3, Opening: 3}, "dropped = 0", "no evidence: 0 of 0 connections", Inconclusive},
-		{fleet.Tally{Connected: 4}, "attempts = 0", "0 for 4 clients", Passed},
-		{fleet.Tally{Connected: 4}, "records = 0", "no evidence: 0 for 0 due requests", Inconclusive},
-		{fleet.Tally{Waiting: 4, Requests: true}, "records = 0", "0 for 4 due requests", Passed},
-		{fleet.Tally{Connected: 1, Counts: counts{fleet.CountResponses: 1}}, "denied = 0", "0 of 1 response", Passed},
+		{fleet.Tally{Connected: 4, Opening: 2, Counts: counts{fleet.CountOpened: 4}}, "refused = 0", "0 of 4 attempts, 2 pending", outcome.Passed},
+		{fleet.Tally{Connected: 4}, "refused = 0", "no evidence: 0 of 0 attempts", outcome.Inconclusive},
+		{fleet.Tally{Opening: 3, Waiting: 3}, "failed < 2", "no evidence: 0 of 0 attempts, 3 pending", outcome.Inconclusive},
+		{fleet.Tally{Connected: 4}, "refused > 0", "0 of 0 attempts", outcome.Failed},
+		{fleet.Tally{Connected: 3, Counts: counts{fleet.CountDropped: 1}}, "dropped <= 1", "1 of 4 connections", outcome.Passed},
+		{fleet.Tally{Waiting: 3, Open: 3, Opening: 3}, "dropped = 0", "no evidence: 0 of 0 connections", outcome.Inconclusive},
+		{fleet.Tally{Connected: 4}, "attempts = 0", "0 for 4 clients", outcome.Passed},
+		{fleet.Tally{Connected: 4}, "records = 0", "no evidence: 0 for 0 due requests", outcome.Inconclusive},
+		{fleet.Tally{Waiting: 4, Requests: true}, "records = 0", "0 for 4 due requests", outcome.Passed},
+		{fleet.Tally{Connected: 1, Counts: counts{fleet.CountResponses: 1}}, "denied = 0", "0 of 1 response", outcome.Passed},
 	} {
 		c.tally.Started = true
 		got := Groups{groupOf("busy", &c.tally)}.Check("assert", parseCheck(t, c.condition))
-		if got.Outcome != c.want || got.Note != c.note || got.NoEvidence != (c.want == Inconclusive) {
+		if got.Outcome != c.want || got.Note != c.note || got.NoEvidence != (c.want == outcome.Inconclusive) {
 			t.Errorf("%s on %+v = %+v, want %s (%s)", c.condition, c.tally, got, c.want, c.note)
 		}
 	}
 }
 
 func TestAStepNeedsOneConditionWithEvidence(t *testing.T) {
-	none, passed := CheckResult{Outcome: Inconclusive, NoEvidence: true}, CheckResult{Outcome: Passed}
+	none, passed := CheckResult{Outcome: outcome.Inconclusive, NoEvidence: true}, CheckResult{Outcome: outcome.Passed}
 	for _, c := range []struct {
 		checks []CheckResult
-		want   Outcome
+		want   outcome.Outcome
 	}{
-		{nil, Passed},
-		{[]CheckResult{none, none}, Inconclusive},
-		{[]CheckResult{none, passed}, Passed},
-		{[]CheckResult{passed, {Outcome: Inconclusive}}, Inconclusive},
-		{[]CheckResult{none, {Outcome: Failed}}, Failed},
+		{nil, outcome.Passed},
+		{[]CheckResult{none, none}, outcome.Inconclusive},
+		{[]CheckResult{none, passed}, outcome.Passed},
+		{[]CheckResult{passed, {Outcome: outcome.Inconclusive}}, outcome.Inconclusive},
+		{[]CheckResult{none, {Outcome: outcome.Failed}}, outcome.Failed},
 	} {
 		if got := WorstOf(c.checks); got != c.want {
 			t.Errorf("worstOf(%+v) = %s, want %s", c.checks, got, c.want)
@@ -64,7 +65,7 @@ func TestAnUpperBoundAfterUntilWaitsForTheFirstAttemptOfEachNewGroup(t *testing.
 	for text, waits := range map[string]bool{
 		"failed = 0": true, "other.refused < 3": true, "busy.failed = 0": false, "other.connected = 0": false, "other.attempts = 10": false,
 	} {
-		if got := (Groups{busy, other}).Check("assert", parseCheck(t, text)); got.Wait > time.Hour != waits || got.Outcome == Passed == waits {
+		if got := (Groups{busy, other}).Check("assert", parseCheck(t, text)); got.Wait > time.Hour != waits || got.Outcome == outcome.Passed == waits {
 			t.Errorf("%s = %+v, want waiting: %t", text, got, waits)
 		}
 	}
@@ -75,7 +76,7 @@ func TestClientsThatGaveUpEarlierInAnOutageCountInItsAdmission(t *testing.T) {
 	busy, other := groupOf("busy", &fleet.Tally{Started: true, Waiting: 1}), groupOf("other", &fleet.Tally{GaveUp: 1, GivenUp: admissions})
 	other.givenUpWaits = Groups{busy, other}.givenUpWaitsInOutage()["other"]
 	busy.Tally, other.Tally = &fleet.Tally{Started: true, Connected: 1, Finished: admissions}, &fleet.Tally{GaveUp: 1}
-	if got := (Groups{busy, other}).Check("assert", parseCheck(t, "admission.max < 9s")); got.Outcome != Inconclusive {
+	if got := (Groups{busy, other}).Check("assert", parseCheck(t, "admission.max < 9s")); got.Outcome != outcome.Inconclusive {
 		t.Errorf("admission.max = %+v, want it inconclusive", got)
 	}
 	if got := (Groups{busy, other}).givenUpWaitsInOutage(); len(got) > 0 {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/internal/step/health"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -103,11 +104,11 @@ func TestEachRuleWithholdsAPassUntilItsEvidenceHasCome(t *testing.T) {
 			asked = all[:1]
 		}
 		gap := c.rule(&evaluation{Check: check, observed: new(condition.Exactly(0, "")), isUntil: true, groups: asked, total: asked.sum(false)})
-		if got := all.Check("until", check); gap == nil || got.Outcome != Inconclusive || got.Note != gap.Why {
+		if got := all.Check("until", check); gap == nil || got.Outcome != outcome.Inconclusive || got.Note != gap.Why {
 			t.Errorf("%s: %s = %+v, want it inconclusive because of %+v", name, c.condition, got, gap)
 		}
 		c.evidence(g)
-		if got := all.Check("until", check); got.Outcome != Passed {
+		if got := all.Check("until", check); got.Outcome != outcome.Passed {
 			t.Errorf("%s: with evidence, %s = %+v", name, c.condition, got)
 		}
 	}
@@ -119,14 +120,14 @@ func TestABoundOnABrokerWaitsForTheClientsThatFillBrokersInTurn(t *testing.T) {
 		byBroker  bool
 		notDue    int
 		observed  float64
-		want      Outcome
+		want      outcome.Outcome
 	}{
-		"clients have not started": {"kernel.served.max <= 5", true, 20, 0, Inconclusive},
-		"all have started":         {"kernel.served.max <= 5", true, 0, 5, Passed},
-		"the bound is exceeded":    {"broker.connections <= 5", true, 20, 6, Failed},
-		"a lower bound":            {"broker.connections >= 5", true, 20, 6, Passed},
-		"a comparison":             {"mismatches = 0", true, 20, 0, Passed},
-		"the default order":        {"kernel.served.max <= 5", false, 20, 5, Passed},
+		"clients have not started": {"kernel.served.max <= 5", true, 20, 0, outcome.Inconclusive},
+		"all have started":         {"kernel.served.max <= 5", true, 0, 5, outcome.Passed},
+		"the bound is exceeded":    {"broker.connections <= 5", true, 20, 6, outcome.Failed},
+		"a lower bound":            {"broker.connections >= 5", true, 20, 6, outcome.Passed},
+		"a comparison":             {"mismatches = 0", true, 20, 0, outcome.Passed},
+		"the default order":        {"kernel.served.max <= 5", false, 20, 5, outcome.Passed},
 	} {
 		g := groupOf("apps", &fleet.Tally{Started: true, NotDue: c.notDue})
 		g.Spec.ByBroker = c.byBroker

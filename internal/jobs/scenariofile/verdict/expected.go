@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -76,7 +77,7 @@ func (all Groups) expectsHarm(c *topology.Check, g *Group) bool {
 	default:
 		return false
 	}
-	return c.Check(condition.Between(low, high, "")).Outcome == condition.Failed
+	return c.Check(condition.Between(low, high, "")).Outcome == outcome.Failed
 }
 
 // reachesWhileStarting reports whether a condition is on a number of served clients that was read while the group
@@ -147,7 +148,7 @@ func (all Groups) toleratedEvents(c *topology.Check, passed *CheckResult, g *Gro
 		perEvent = condition.Whole / float64(max(total, 1))
 	}
 	requests, _ := g.counterTotal(&c.Metric)
-	if passed.Value == nil || c.Check(condition.AtLeast(float64(requests)*perEvent, "")).Outcome != condition.Failed {
+	if passed.Value == nil || c.Check(condition.AtLeast(float64(requests)*perEvent, "")).Outcome != outcome.Failed {
 		return 0
 	}
 	return int(math.Round(*passed.Value / perEvent))

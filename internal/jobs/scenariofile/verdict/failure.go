@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -92,7 +93,7 @@ func (u Unmet) Overshot() bool {
 
 // ExpectsDenials reports whether a condition has failed, and could have held if more requests had been denied.
 func (u Unmet) ExpectsDenials() bool {
-	if u.Condition == nil || u.Result.Outcome != Failed {
+	if u.Condition == nil || u.Result.Outcome != outcome.Failed {
 		return false
 	}
 	return slices.Contains(denials.expectedBy(), u.Condition.Metric.Name) && !needsLessHarm(u.Condition, u.Result)
@@ -197,19 +198,19 @@ func (all Groups) explainsClientMetric(cause *Finding, c *topology.Check, result
 	raisedBy := map[string][]CauseKind{
 		"denied": {CauseACL}, "throttled": {CauseQuota}, "failed": {CauseCertificate, CauseLogin},
 	}[c.Metric.Name]
-	if raisedBy != nil && needsLessHarm(c, result) && result.Outcome == Failed {
+	if raisedBy != nil && needsLessHarm(c, result) && result.Outcome == outcome.Failed {
 		return slices.Contains(raisedBy, cause.Kind)
 	}
 	failsLogins := cause.Kind == CauseLogin || cause.Kind == CauseCertificate
 	hasTooManyDrops := c.Metric.Name == "dropped" && needsLessHarm(c, result)
 	hasApps := slices.ContainsFunc(harmed, func(g *Group) bool { return g.Spec.App != nil })
-	hasTooManyErrorCodes := c.Metric.Name == "errors" && !hasApps && result.Outcome == Failed && needsLessHarm(c, result)
+	hasTooManyErrorCodes := c.Metric.Name == "errors" && !hasApps && result.Outcome == outcome.Failed && needsLessHarm(c, result)
 	limitsConnections := slices.Contains([]CauseKind{CauseLimit, CauseRate, CauseQueue}, cause.Kind)
 	var metrics []string
 	switch {
 	case hasTooManyErrorCodes && (limitsConnections || failsLogins): // a client that is kept out gets no response
 		return false
-	case hasTooManyDrops && limitsConnections && result.Outcome == Failed:
+	case hasTooManyDrops && limitsConnections && result.Outcome == outcome.Failed:
 		return cause.MayEvict && !harmed[0].restarted
 	case cause.Worsens != nil:
 		metrics = cause.Worsens
@@ -270,5 +271,5 @@ func needsLessHarm(c *topology.Check, result *CheckResult) bool {
 	if countsNodeConnections || slices.Contains([]string{"connected", "connections", "working", "records", "responses"}, c.Metric.Name) {
 		better = condition.Between(*result.Value, math.Inf(1), "")
 	}
-	return c.Check(better).Outcome != condition.Failed
+	return c.Check(better).Outcome != outcome.Failed
 }

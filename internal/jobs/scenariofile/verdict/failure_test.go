@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -19,7 +20,7 @@ func failureOf(t *testing.T, text string) *Failure {
 	l.Add(Tallies{"a": served(), "other": served()}, time.Now())
 	check := &p.Steps[1].Assert[0]
 	result := Judge("assert", check, condition.Exactly(5, ""))
-	if result.Outcome != Failed {
+	if result.Outcome != outcome.Failed {
 		t.Fatalf("%s = %s at 5, want a condition that fails", text, result.Outcome)
 	}
 	return &Failure{Plan: p, Groups: l.Groups(), Checks: []Unmet{{check, &result}}}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -34,7 +35,7 @@ func upBy(clients int, each float64) widening {
 // openIfInFlight marks a result as open if clients in flight could change it. A condition that holds becomes
 // inconclusive, and one that is false stays so.
 func (q *evaluation) openIfInFlight(r CheckResult) CheckResult {
-	isFalse := r.Outcome == Failed
+	isFalse := r.Outcome == outcome.Failed
 	isTimed := slices.ContainsFunc(q.groups, func(g *Group) bool { return g.isTimed })
 	staysFalse := isFalse && (q.isUntil || isTimed)
 	if r.Final || staysFalse {
@@ -54,7 +55,7 @@ func (q *evaluation) openIfInFlight(r CheckResult) CheckResult {
 		return r
 	}
 	r.Awaits = q.groups.describeFlights(func(g *Group) int { return clients[g] })
-	r.HoldsForNow = r.Outcome == Passed || r.NoEvidence
+	r.HoldsForNow = r.Outcome == outcome.Passed || r.NoEvidence
 	if r.HoldsForNow {
 		r.LeaveOpen()
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/internal/step/health"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -54,7 +55,7 @@ func ledgerInFlight(t *testing.T, group, steps string, link topology.Link, tally
 }
 
 // stateOf returns the outcome of a result, or "open" if it waits for clients in flight.
-func stateOf(r *CheckResult) Outcome {
+func stateOf(r *CheckResult) outcome.Outcome {
 	if r.Awaits != "" {
 		return "open"
 	}
@@ -125,58 +126,58 @@ func TestAConditionWaitsOnlyIfClientsInFlightCouldChangeIt(t *testing.T) {
 		group, steps    string
 		tally           *fleet.Tally
 		kind, condition string
-		want            Outcome
+		want            outcome.Outcome
 	}{
-		{"", afterUntil, twoConnecting(), "assert", "connected >= 2", Passed},
-		{"", afterUntil, twoConnecting(), "assert", "connected <= 4", Passed},
+		{"", afterUntil, twoConnecting(), "assert", "connected >= 2", outcome.Passed},
+		{"", afterUntil, twoConnecting(), "assert", "connected <= 4", outcome.Passed},
 		{"", afterUntil, twoConnecting(), "assert", "connected = 2", "open"},
 		{"", afterUntil, twoConnecting(), "assert", "connected = 4", "open"},
 		{"", afterUntil, twoConnecting(), "assert", "connected = 100%", "open"},
-		{"", afterUntil, twoConnecting(), "assert", "connected = 5", Failed},
-		{"", afterUntil, twoConnecting(), "assert", "connected < 2", Failed},
+		{"", afterUntil, twoConnecting(), "assert", "connected = 5", outcome.Failed},
+		{"", afterUntil, twoConnecting(), "assert", "connected < 2", outcome.Failed},
 		{"", afterUntil, twoConnecting(), "assert", "waiting = 2", "open"},
 		{"", afterUntil, twoConnecting(), "assert", "connections >= 4", "open"},
 		{"", afterUntil, twoConnecting(), "assert", "refused = 0", "open"},
-		{"", afterUntil, twoConnecting(), "assert", "refused <= 2", Passed},
+		{"", afterUntil, twoConnecting(), "assert", "refused <= 2", outcome.Passed},
 		{"", afterUntil, twoConnecting(), "assert", "failed > 0", "open"},
 		{"", afterUntil, twoConnecting(), "until", "connected = 2", "open"},
-		{"", afterUntil, twoConnecting(), "until", "connected = 4", Failed},
-		{"", afterUntil, retrying, "until", "refused = 2", Passed},
+		{"", afterUntil, twoConnecting(), "until", "connected = 4", outcome.Failed},
+		{"", afterUntil, retrying, "until", "refused = 2", outcome.Passed},
 		{"", afterUntil, retrying, "assert", "failed = 0", "open"},
-		{"", afterUntil, tallyOf(2, time.Minute), "assert", "connected = 2", Passed},
+		{"", afterUntil, tallyOf(2, time.Minute), "assert", "connected = 2", outcome.Passed},
 
 		{"", "{for: 1s}", twoConnecting(), "assert", "connected = 2", "open"},
-		{"", "{for: 1s}", twoConnecting(), "assert", "connected = 4", Failed},
-		{"", "{for: 1s}, {assert: {connected: 1}}", twoConnecting(), "assert", "connected = 4", Failed},
-		{"", "{restart: b}", twoConnecting(), "assert", "connected = 4", Failed},
+		{"", "{for: 1s}", twoConnecting(), "assert", "connected = 4", outcome.Failed},
+		{"", "{for: 1s}, {assert: {connected: 1}}", twoConnecting(), "assert", "connected = 4", outcome.Failed},
+		{"", "{restart: b}", twoConnecting(), "assert", "connected = 4", outcome.Failed},
 		{"", lowRate, twoConnecting(), "assert", "connected = 2", "open"},
-		{"", lowRate, overRate, "assert", "connected = 2", Passed},
-		{"from: 10.1.0.7", ipRate + "10.1.0.7}, for: 1s}", overRate, "assert", "connected = 2", Passed},
+		{"", lowRate, overRate, "assert", "connected = 2", outcome.Passed},
+		{"from: 10.1.0.7", ipRate + "10.1.0.7}, for: 1s}", overRate, "assert", "connected = 2", outcome.Passed},
 		{"from: 10.1.0.7", ipRate + "10.1.0.8}, for: 1s}", overRate, "assert", "connected = 2", "open"},
-		{"", "{for: 1s}", overRate, "assert", "attempts <= 99", Passed},
-		{"lifetime: 1s", "{for: 1s}", twoConnecting(), "assert", "connected <= 3", Passed},
+		{"", "{for: 1s}", overRate, "assert", "attempts <= 99", outcome.Passed},
+		{"lifetime: 1s", "{for: 1s}", twoConnecting(), "assert", "connected <= 3", outcome.Passed},
 		{"lifetime: 1h", "{for: 1s}", twoConnecting(), "assert", "connected <= 3", "open"},
 		{producer, lowRate, unservedOverRate, "assert", "denied = 0", "open"},
 
 		{"parallel: 1", afterUntil, queue(0), "assert", "connected <= 9", "open"},
 		{"parallel: 1", afterUntil, queue(0), "assert", "refused < 50%", "open"},
-		{"parallel: 1", afterUntil, queue(time.Minute), "assert", "connected = 2", Passed},
-		{"rate: 1", afterUntil, queue(0), "assert", "connected = 2", Passed},
+		{"parallel: 1", afterUntil, queue(time.Minute), "assert", "connected = 2", outcome.Passed},
+		{"rate: 1", afterUntil, queue(0), "assert", "connected = 2", outcome.Passed},
 		{"rate: 1", afterUntil, queue(0), "assert", "refused = 0", "open"},
-		{"rate: 1", afterUntil, queue(0), "until", "connected = 2", Passed},
+		{"rate: 1", afterUntil, queue(0), "until", "connected = 2", outcome.Passed},
 
-		{producer, afterUntil, twoUnanswered(0), "assert", "connected = 4", Passed},
+		{producer, afterUntil, twoUnanswered(0), "assert", "connected = 4", outcome.Passed},
 		{producer, afterUntil, twoUnanswered(0), "assert", "denied > 0", "open"},
 		{producer, afterUntil, twoUnanswered(0), "assert", "dropped = 0", "open"},
 		{producer, afterUntil, twoUnanswered(0), "assert", "records = 0", "open"},
 		{producer, afterUntil, twoUnanswered(2), "assert", "records >= 4", "open"},
-		{producer, afterUntil, twoUnanswered(2), "assert", "records >= 5", Failed},
-		{producer, afterUntil, twoUnanswered(2), "assert", "records <= 3", Passed},
-		{producer + ", every: 10s", afterUntil, twoUnanswered(0), "assert", "dropped = 0", Passed},
+		{producer, afterUntil, twoUnanswered(2), "assert", "records >= 5", outcome.Failed},
+		{producer, afterUntil, twoUnanswered(2), "assert", "records <= 3", outcome.Passed},
+		{producer + ", every: 10s", afterUntil, twoUnanswered(0), "assert", "dropped = 0", outcome.Passed},
 
 		{javaApp, afterUntil, lateApp, "assert", "working = 0", "open"},
 		{javaApp, afterUntil, lateApp, "assert", "working = 1", "open"},
-		{javaApp, afterUntil, tallyOf(0, 0), "assert", "working = 0", Passed},
+		{javaApp, afterUntil, tallyOf(0, 0), "assert", "working = 0", outcome.Passed},
 	} {
 		l := ledgerInFlight(t, c.group, c.steps, topology.Link{}, c.tally)
 		if got := l.Groups().Check(c.kind, parseCheck(t, c.condition)); stateOf(&got) != c.want {
@@ -188,11 +189,11 @@ func TestAConditionWaitsOnlyIfClientsInFlightCouldChangeIt(t *testing.T) {
 func TestClientsInFlightWidenOnlyTheCountsOfTheirBrokersAndSubnets(t *testing.T) {
 	scope := condition.Scope{Metrics: condition.ScenarioMetrics(), Nodes: []string{"b", "c"}, Subnets: []string{"dc", "wan"}}
 	all := ledgerInFlight(t, "", afterUntil, topology.Link{}, tallyOf(2, 0, 0)).Groups()
-	for text, want := range map[string]Outcome{
-		"broker.connections <= 3": "open", "broker.connections <= 4": Passed, "broker.connections >= 1": "open",
-		"b.kernel.served = 4": "open", "c.kernel.served = 4": Failed, "kernel.tls <= 3": Passed,
-		"kernel.served.max >= 2": Passed, "kernel.served.max <= 2": "open", "mismatches <= 2": Passed,
-		"dc.kernel.established = 2": "open", "wan.kernel.established = 2": Passed,
+	for text, want := range map[string]outcome.Outcome{
+		"broker.connections <= 3": "open", "broker.connections <= 4": outcome.Passed, "broker.connections >= 1": "open",
+		"b.kernel.served = 4": "open", "c.kernel.served = 4": outcome.Failed, "kernel.tls <= 3": outcome.Passed,
+		"kernel.served.max >= 2": outcome.Passed, "kernel.served.max <= 2": "open", "mismatches <= 2": outcome.Passed,
+		"dc.kernel.established = 2": "open", "wan.kernel.established = 2": outcome.Passed,
 	} {
 		parsed, err := scope.Parse(text)
 		if err != nil {
@@ -209,10 +210,10 @@ func TestAWaitThatBeginsAfterTheStepsWaitCountsOnlyIfItEndsAQueueOrARamp(t *test
 	for _, c := range []struct {
 		group               string
 		notDue, notDueLater int
-		want                Outcome
+		want                outcome.Outcome
 	}{
-		{"lifetime: 1s", 0, 0, Passed},
-		{"rate: 1", 2, 1, Passed},
+		{"lifetime: 1s", 0, 0, outcome.Passed},
+		{"rate: 1", 2, 1, outcome.Passed},
 		{"rate: 1", 1, 0, "open"},
 		{"parallel: 1", 2, 1, "open"},
 		{"parallel: 1", 1, 0, "open"},
@@ -231,12 +232,12 @@ func TestAConsumerWithoutRecordsWaitsForItsFirstFetchAfterThoseOfAProducer(t *te
 	for name, c := range map[string]struct {
 		producers flight
 		failing   int
-		want      Outcome
+		want      outcome.Outcome
 	}{
 		"a producer is in flight":  {flight{connecting: 1}, 0, "open"},
 		"it has just been served":  {flight{responsesDue: time.Now()}, 0, "open"},
-		"it was served long ago":   {flight{}, 0, Passed},
-		"the consumers are denied": {flight{connecting: 1}, 1, Passed},
+		"it was served long ago":   {flight{}, 0, outcome.Passed},
+		"the consumers are denied": {flight{connecting: 1}, 1, outcome.Passed},
 	} {
 		tally := fleet.Tally{Started: true, Connected: 1, Requests: true, Counts: counts{fleet.CountResponses: 1}}
 		producers := groupOf("other", new(tally))
@@ -287,7 +288,7 @@ func TestClientsThatARateStartsWhileAnAssertWaitsDoNotCountAsStarted(t *testing.
 		l := ledgerInFlight(t, group, afterUntil, topology.Link{}, with(tallyOf(2), func(t *fleet.Tally) { t.NotDue = 7 }))
 		l.plan.Group("a").To = slices.Repeat(l.plan.Group("a").To, 2)
 		l.Add(Tallies{"a": tallyOf(9)}, time.Now())
-		l.Pass([]CheckResult{{Outcome: Passed}})
+		l.Pass([]CheckResult{{Outcome: outcome.Passed}})
 		if got := l.Groups()[0].StartedClients(); got != want {
 			t.Errorf("%s: StartedClients = %d, want %d", group, got, want)
 		}

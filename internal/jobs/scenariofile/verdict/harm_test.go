@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/internal/step/health"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -77,7 +78,7 @@ func ledgerAfter(t *testing.T, group, steps, letters string) *Ledger {
 		for k := range checks {
 			c := &checks[k]
 			result := l.Groups().Check("assert", c)
-			result.Outcome = Passed
+			result.Outcome = outcome.Passed
 			if c.Op == condition.Equal { // it may have been judged before the step's end
 				result.Value = &c.Value
 			}
@@ -164,20 +165,20 @@ func TestABoundOnErrorsNeedsAResponseToEachClientSinceTheLastChangeOfAccess(t *t
 		l.Tallies["a"].Counts[fleet.CountResponses] = 1 // of another client
 		l.Tallies["a"].Health.NoteResponse(time.Now())
 		got := l.Groups().Check("assert", parseCheck(t, c.condition))
-		if (got.Awaits != "") != c.awaits || (got.Outcome == Passed) == c.awaits {
+		if (got.Awaits != "") != c.awaits || (got.Outcome == outcome.Passed) == c.awaits {
 			t.Errorf("%+v: check = %+v", c, got)
 		}
 	}
 }
 
 func TestOnlyClientsThatWereNotDueAreUncheckedAfterTheTimeout(t *testing.T) {
-	for every, want := range map[string]Outcome{"1s": Inconclusive, "10m": Passed} {
+	for every, want := range map[string]outcome.Outcome{"1s": outcome.Inconclusive, "10m": outcome.Passed} {
 		l := ledgerAfter(t, producer+", every: "+every, "{for: 1s}", "uu")
 		l.Tallies["a"].Counts[fleet.CountResponses] = 1
 		check := parseCheck(t, "denied = 0")
 		l.StopWaiting(check)
 		got := l.Groups().Check("assert", check)
-		if unchecked := l.unansweredClients(); got.Outcome != want || (len(unchecked) == 1) != (want == Passed) {
+		if unchecked := l.unansweredClients(); got.Outcome != want || (len(unchecked) == 1) != (want == outcome.Passed) {
 			t.Errorf("every %s: check = %+v, unchecked %q, want %s", every, got, unchecked, want)
 		}
 		l.Add(Tallies{"a": periodOf('s')}, time.Now())
@@ -192,13 +193,13 @@ func TestClientsThatAreStillConnectingAtTheTimeoutLeaveABoundOpenUntilTheyAreKep
 		l := ledgerAfter(t, producer, "{until: {"+until+"}, timeout: 1s}", "ww")
 		check := parseCheck(t, "denied = 0")
 		l.StopWaiting(check)
-		if got := l.Groups().Check("assert", check); got.Outcome != Inconclusive {
+		if got := l.Groups().Check("assert", check); got.Outcome != outcome.Inconclusive {
 			t.Errorf("until %s: while connecting, check = %+v, want it inconclusive", until, got)
 		}
 		l.Add(Tallies{"a": periodOf('k')}, time.Now())
 		got := l.Groups().Check("assert", check)
 		l.judgeAnswers(append(l.step.Until, *check))
-		if lines := l.unansweredClients(); got.Outcome != Passed || len(lines) != unchecked {
+		if lines := l.unansweredClients(); got.Outcome != outcome.Passed || len(lines) != unchecked {
 			t.Errorf("until %s: check = %+v, unchecked %q, want a pass and %d entries", until, got, lines, unchecked)
 		}
 	}
@@ -230,7 +231,7 @@ func TestUntilEndsAtOnceOnlyIfTooFewFirstRecordsAreDueInTime(t *testing.T) {
 		g.Spec.Count = 100
 		g.Spec.Every = time.Minute
 		g.timeout = 30 * time.Second
-		if got := (Groups{g}).Check("until", parseCheck(t, "connected = 100")); got.Outcome != Inconclusive || got.Final != isFinal {
+		if got := (Groups{g}).Check("until", parseCheck(t, "connected = 100")); got.Outcome != outcome.Inconclusive || got.Final != isFinal {
 			t.Errorf("with %d unused, check = %+v, want it inconclusive and final: %t", unused, got, isFinal)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -121,7 +122,7 @@ func (all Groups) IsOnlyLate(c *topology.Check, failed *CheckResult, w CPUWait) 
 	if slices.ContainsFunc(groups, func(g *Group) bool { return g.wasRejected(w) }) {
 		return false
 	}
-	return c.Check(groups.withoutCPUWait(c, failed, w)).Outcome != condition.Failed
+	return c.Check(groups.withoutCPUWait(c, failed, w)).Outcome != outcome.Failed
 }
 
 // withoutCPUWait returns the values that the metric of a failed condition could have had on a faster machine.

@@ -5,22 +5,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // outcomeAfter judges a condition as the runner does if it has found no limit, cut or crash.
-func outcomeAfter(t *testing.T, w CPUWait, g *Group, text string) Outcome {
+func outcomeAfter(t *testing.T, w CPUWait, g *Group, text string) outcome.Outcome {
 	t.Helper()
 	return outcomeOf(t, w, Groups{g}, "assert", text)
 }
 
-func outcomeOf(t *testing.T, w CPUWait, groups Groups, kind, text string) Outcome {
+func outcomeOf(t *testing.T, w CPUWait, groups Groups, kind, text string) outcome.Outcome {
 	t.Helper()
 	c := parseCheck(t, text)
 	result := groups.Check(kind, c)
-	if result.Outcome == Failed && groups.IsOnlyLate(c, &result, w) {
-		return Inconclusive
+	if result.Outcome == outcome.Failed && groups.IsOnlyLate(c, &result, w) {
+		return outcome.Inconclusive
 	}
 	return result.Outcome
 }
@@ -30,17 +31,17 @@ func TestAFailureOfStarvedApplicationsIsInconclusive(t *testing.T) {
 		starved   time.Duration
 		denied    int
 		condition string
-		want      Outcome
+		want      outcome.Outcome
 	}{
-		{0, 0, "delay.max < 5s", Failed},
-		{2 * time.Second, 0, "delay.max < 5s", Failed},
-		{7 * time.Second, 0, "delay.max < 5s", Inconclusive},
-		{7 * time.Second, 0, "delay.max > 5s", Passed},
-		{2 * time.Second, 0, "working = 10", Failed},
-		{7 * time.Second, 0, "working = 10", Inconclusive},
-		{7 * time.Second, 0, "records > 5", Inconclusive},
-		{7 * time.Second, 1, "working = 10", Failed},
-		{7 * time.Second, 1, "errors = 0", Failed},
+		{0, 0, "delay.max < 5s", outcome.Failed},
+		{2 * time.Second, 0, "delay.max < 5s", outcome.Failed},
+		{7 * time.Second, 0, "delay.max < 5s", outcome.Inconclusive},
+		{7 * time.Second, 0, "delay.max > 5s", outcome.Passed},
+		{2 * time.Second, 0, "working = 10", outcome.Failed},
+		{7 * time.Second, 0, "working = 10", outcome.Inconclusive},
+		{7 * time.Second, 0, "records > 5", outcome.Inconclusive},
+		{7 * time.Second, 1, "working = 10", outcome.Failed},
+		{7 * time.Second, 1, "errors = 0", outcome.Failed},
 	} {
 		g := apps(seconds(0.1), seconds(8))
 		g.Health.Starved = c.starved
@@ -60,24 +61,24 @@ func TestOnlyAResultThatIsLateOrTooLowIsExcused(t *testing.T) {
 		lost      time.Duration
 		counts    counts
 		condition string
-		want      Outcome
+		want      outcome.Outcome
 	}{
-		{9 * time.Second, nil, "connected = 10", Inconclusive},
-		{9 * time.Second, nil, "connected >= 90%", Inconclusive},
-		{9 * time.Second, nil, "waiting = 0", Inconclusive},
-		{9 * time.Second, nil, "admission.max < 2s", Inconclusive},
-		{9 * time.Second, counts{fleet.CountRefused: 2, fleet.CountTimeouts: 2}, "refused = 0", Inconclusive},
-		{9 * time.Second, counts{fleet.CountRefused: 1}, "connected = 10", Inconclusive}, // a reset by a full queue
+		{9 * time.Second, nil, "connected = 10", outcome.Inconclusive},
+		{9 * time.Second, nil, "connected >= 90%", outcome.Inconclusive},
+		{9 * time.Second, nil, "waiting = 0", outcome.Inconclusive},
+		{9 * time.Second, nil, "admission.max < 2s", outcome.Inconclusive},
+		{9 * time.Second, counts{fleet.CountRefused: 2, fleet.CountTimeouts: 2}, "refused = 0", outcome.Inconclusive},
+		{9 * time.Second, counts{fleet.CountRefused: 1}, "connected = 10", outcome.Inconclusive}, // a reset by a full queue
 
-		{0, nil, "connected = 10", Failed},
-		{time.Second, nil, "connected = 10", Failed},
-		{5 * time.Second, nil, "admission.max < 2s", Failed},
-		{9 * time.Second, nil, "connected <= 3", Failed},
-		{9 * time.Second, counts{fleet.CountRefused: 1}, "refused = 0", Failed},
-		{9 * time.Second, counts{fleet.CountRefused: 60}, "connected = 10", Failed},
-		{9 * time.Second, counts{fleet.CountFailed: 1}, "connected = 10", Failed},
-		{9 * time.Second, counts{fleet.CountErrors: 1}, "records > 5", Failed},
-		{9 * time.Second, counts{fleet.CountThrottled: 1}, "records > 5", Failed},
+		{0, nil, "connected = 10", outcome.Failed},
+		{time.Second, nil, "connected = 10", outcome.Failed},
+		{5 * time.Second, nil, "admission.max < 2s", outcome.Failed},
+		{9 * time.Second, nil, "connected <= 3", outcome.Failed},
+		{9 * time.Second, counts{fleet.CountRefused: 1}, "refused = 0", outcome.Failed},
+		{9 * time.Second, counts{fleet.CountRefused: 60}, "connected = 10", outcome.Failed},
+		{9 * time.Second, counts{fleet.CountFailed: 1}, "connected = 10", outcome.Failed},
+		{9 * time.Second, counts{fleet.CountErrors: 1}, "records > 5", outcome.Failed},
+		{9 * time.Second, counts{fleet.CountThrottled: 1}, "records > 5", outcome.Failed},
 	} {
 		g := groupOf("busy", &fleet.Tally{
 			Started: true, Connected: 4, Waiting: 6, Opening: 6, Counts: c.counts,
@@ -108,7 +109,7 @@ func TestStarvationInAnEarlierStepCountsOnlyWhileItsOutageLasts(t *testing.T) {
 		l.Begin(&p.Steps[1])
 		l.Tallies["a"] = apps(seconds(7), nil).Tally
 		l.Tallies["a"].Health.Starved = starved + time.Second
-		want := map[bool]Outcome{false: Failed, true: Inconclusive}[outageLasts]
+		want := map[bool]outcome.Outcome{false: outcome.Failed, true: outcome.Inconclusive}[outageLasts]
 		if got := outcomeAfter(t, CPUWait{Elapsed: time.Second}, l.Groups()[0], "delay.max < 2s"); got != want {
 			t.Errorf("outage lasts: %v: delay.max = %s, want %s", outageLasts, got, want)
 		}
@@ -121,7 +122,7 @@ func TestARestartExplainsErrorsButNotASlowRecovery(t *testing.T) {
 	g.Health.Starved = 6 * time.Second
 	g.Health.Outages = map[int]time.Duration{0: 5 * time.Second}
 	g.Counts[fleet.CountErrors] = 1
-	for text, want := range map[string]Outcome{"errors = 0": Failed, "working = 10": Inconclusive} {
+	for text, want := range map[string]outcome.Outcome{"errors = 0": outcome.Failed, "working = 10": outcome.Inconclusive} {
 		if got := outcomeAfter(t, CPUWait{Elapsed: 4 * time.Second, Lost: 3 * time.Second}, g, text); got != want {
 			t.Errorf("%s = %s, want %s", text, got, want)
 		}
@@ -144,7 +145,7 @@ func TestAShortWaitDoesNotExcuseWhatItCannotHaveCaused(t *testing.T) {
 		"responses > 1000": {brief},
 	} {
 		w := CPUWait{Elapsed: step, Lost: 100 * time.Millisecond}
-		if got := outcomeOf(t, w, groups, "assert", text); got != Failed {
+		if got := outcomeOf(t, w, groups, "assert", text); got != outcome.Failed {
 			t.Errorf("%s = %s, want it failed", text, got)
 		}
 	}
@@ -156,8 +157,8 @@ func TestClientsThatWereAllAdmittedAndAllowedAreNotLate(t *testing.T) {
 		Counts: counts{fleet.CountAttempts: 10, fleet.CountOpened: 10, fleet.CountResponses: 500},
 	})
 	w := CPUWait{Elapsed: 10 * time.Second, Lost: 5 * time.Second}
-	for text, want := range map[string]Outcome{
-		"denied > 0": Failed, "failed = 10": Failed, "refused = 5": Failed, "responses > 600": Inconclusive,
+	for text, want := range map[string]outcome.Outcome{
+		"denied > 0": outcome.Failed, "failed = 10": outcome.Failed, "refused = 5": outcome.Failed, "responses > 600": outcome.Inconclusive,
 	} {
 		if got := outcomeOf(t, w, Groups{g}, "until", text); got != want {
 			t.Errorf("until %s = %s, want %s", text, got, want)
@@ -173,7 +174,7 @@ func TestAFasterMachineDoesNotShortenALink(t *testing.T) {
 	subnet := p.Group("a").Origins()[0].Subnet
 	l.NoteLinks(map[string]topology.Link{subnet: {RTT: 200 * time.Millisecond}})
 	w := CPUWait{Elapsed: 30 * time.Second, Lost: time.Second}
-	for text, want := range map[string]Outcome{"delay.max < 100ms": Failed, "delay.max < 300ms": Inconclusive} {
+	for text, want := range map[string]outcome.Outcome{"delay.max < 100ms": outcome.Failed, "delay.max < 300ms": outcome.Inconclusive} {
 		if got := outcomeOf(t, w, l.Groups(), "assert", text); got != want {
 			t.Errorf("%s = %s, want %s", text, got, want)
 		}

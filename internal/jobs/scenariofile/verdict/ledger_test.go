@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -53,25 +54,25 @@ func TestNoFailuresAfterAChangeOfCredentialsNeedsAnAttemptOfEachAffectedGroup(t 
 	for _, c := range []struct {
 		group, steps, condition string
 		attempts                int // of the group a, after the last action
-		want                    Outcome
+		want                    outcome.Outcome
 	}{
-		{mutualTLS, "{certificate: {node: b}}", "failed = 0", 0, Inconclusive},
-		{mutualTLS, "{certificate: {user: alice}}", "failed < 2", 0, Inconclusive},
-		{mutualTLS, "{trust: {b: [lab]}}", "failed = 0", 0, Inconclusive},
-		{mutualTLS, "{trust: {a: [lab]}}", "failed = 0", 0, Inconclusive},
-		{scramLogin, "{use-password: {a: x}}", "failed = 0", 0, Inconclusive},
-		{scramLogin, password, "failed = 0", 0, Inconclusive},
-		{scramLogin, password + ", {for: 1s}", "failed = 0", 0, Inconclusive},
-		{scramLogin, password + ", {connect: other, for: 1s}", "failed = 0", 0, Inconclusive},
-		{scramLogin, password + ", {for: 1s}", "failed = 0", 1, Passed},
-		{scramLogin, password, "failed = 0", 1, Passed},
-		{scramLogin, password, "dropped = 0", 0, Passed},
-		{scramLogin, password, "other.failed = 0", 0, Passed},
-		{scramLogin, "{for: 1s}", "failed = 0", 0, Passed},
-		{scramLogin, password, "connected = 2", 0, Passed},
-		{scramLogin + ", lifetime: 1s", password, "connected = 2", 0, Inconclusive},
-		{scramLogin + ", lifetime: 1s", password, "connected = 2", 1, Passed},
-		{scramLogin + ", lifetime: 1s", password, "connected >= 1", 0, Passed}, // by the other group
+		{mutualTLS, "{certificate: {node: b}}", "failed = 0", 0, outcome.Inconclusive},
+		{mutualTLS, "{certificate: {user: alice}}", "failed < 2", 0, outcome.Inconclusive},
+		{mutualTLS, "{trust: {b: [lab]}}", "failed = 0", 0, outcome.Inconclusive},
+		{mutualTLS, "{trust: {a: [lab]}}", "failed = 0", 0, outcome.Inconclusive},
+		{scramLogin, "{use-password: {a: x}}", "failed = 0", 0, outcome.Inconclusive},
+		{scramLogin, password, "failed = 0", 0, outcome.Inconclusive},
+		{scramLogin, password + ", {for: 1s}", "failed = 0", 0, outcome.Inconclusive},
+		{scramLogin, password + ", {connect: other, for: 1s}", "failed = 0", 0, outcome.Inconclusive},
+		{scramLogin, password + ", {for: 1s}", "failed = 0", 1, outcome.Passed},
+		{scramLogin, password, "failed = 0", 1, outcome.Passed},
+		{scramLogin, password, "dropped = 0", 0, outcome.Passed},
+		{scramLogin, password, "other.failed = 0", 0, outcome.Passed},
+		{scramLogin, "{for: 1s}", "failed = 0", 0, outcome.Passed},
+		{scramLogin, password, "connected = 2", 0, outcome.Passed},
+		{scramLogin + ", lifetime: 1s", password, "connected = 2", 0, outcome.Inconclusive},
+		{scramLogin + ", lifetime: 1s", password, "connected = 2", 1, outcome.Passed},
+		{scramLogin + ", lifetime: 1s", password, "connected >= 1", 0, outcome.Passed}, // by the other group
 	} {
 		p := planSteps(t, c.group, c.steps)
 		l := NewLedger(p)
@@ -97,7 +98,7 @@ func TestDoubtsAboutSeveralGroupsWithALifetimeAddUp(t *testing.T) {
 		spec := &topology.Clients{Name: name, Count: 5, Lifetime: 1}
 		all = append(all, &Group{Tally: &fleet.Tally{Started: true, Connected: 5}, Spec: spec, hasNewCredentials: true})
 	}
-	if got := all.Check("assert", parseCheck(t, "connected >= 5")); got.Outcome != Inconclusive {
+	if got := all.Check("assert", parseCheck(t, "connected >= 5")); got.Outcome != outcome.Inconclusive {
 		t.Errorf("check = %+v, want it inconclusive", got)
 	}
 }
@@ -116,13 +117,13 @@ func TestAProducerWithoutAcksProvesNothingWhileItCannotSend(t *testing.T) {
 	for _, c := range []struct {
 		tally     fleet.Tally
 		condition string
-		want      Outcome
+		want      outcome.Outcome
 	}{
-		{fleet.Tally{}, "dropped = 0", Passed},
-		{fleet.Tally{Counts: counts{fleet.CountErrors: 3}}, "dropped = 0", Inconclusive},
-		{fleet.Tally{Unconfirmed: 3}, "dropped = 0", Inconclusive},
-		{fleet.Tally{Unconfirmed: 3}, "timeouts = 0", Inconclusive},
-		{fleet.Tally{Unconfirmed: 3, Counts: counts{fleet.CountDropped: 1}}, "dropped >= 1", Passed},
+		{fleet.Tally{}, "dropped = 0", outcome.Passed},
+		{fleet.Tally{Counts: counts{fleet.CountErrors: 3}}, "dropped = 0", outcome.Inconclusive},
+		{fleet.Tally{Unconfirmed: 3}, "dropped = 0", outcome.Inconclusive},
+		{fleet.Tally{Unconfirmed: 3}, "timeouts = 0", outcome.Inconclusive},
+		{fleet.Tally{Unconfirmed: 3, Counts: counts{fleet.CountDropped: 1}}, "dropped >= 1", outcome.Passed},
 	} {
 		c.tally.Started, c.tally.Connected = true, 3
 		g := groupOf("busy", &c.tally)
@@ -163,8 +164,8 @@ func TestNoErrorsAfterAStopNeedsAResponseToARequestAfterTheLastEnd(t *testing.T)
 	l.MarkChange()
 	for i, c := range []struct {
 		sent time.Time
-		want Outcome
-	}{{beforeBoth, Inconclusive}, {between, Inconclusive}, {time.Now(), Passed}} {
+		want outcome.Outcome
+	}{{beforeBoth, outcome.Inconclusive}, {between, outcome.Inconclusive}, {time.Now(), outcome.Passed}} {
 		tally.Counts[fleet.CountResponses]++
 		tally.Health.NoteResponse(c.sent)
 		if got := l.Groups().Check("assert", parseCheck(t, "errors = 0")); got.Outcome != c.want {
@@ -178,7 +179,7 @@ func TestAnAwaitedEndCountsFromTheNextStep(t *testing.T) {
 	l := NewLedger(p)
 	tally := &fleet.Tally{Started: true, Waiting: 1, Requests: true, Counts: counts{fleet.CountResponses: 1}}
 	tally.Health.NoteResponse(time.Now())
-	for i, want := range []Outcome{Passed, Inconclusive} {
+	for i, want := range []outcome.Outcome{outcome.Passed, outcome.Inconclusive} {
 		step := &p.Steps[i+1]
 		l.Begin(step)
 		l.Tallies["a"] = tally

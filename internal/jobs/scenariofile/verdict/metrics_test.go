@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -33,9 +34,9 @@ func TestUnfinishedWaitsCountInALatency(t *testing.T) {
 	tally.Pending[fleet.RequestLatency] = []time.Duration{time.Millisecond}
 	tally.Pending[fleet.TLSLatency] = []time.Duration{3 * time.Second}
 	tally.GivenUp[fleet.ConnectLatency] = []time.Duration{time.Second}
-	for text, want := range map[string]Outcome{
-		"admission.max > 4s": Passed, "admission.max < 4s": Failed, "admission.max < 10s": Inconclusive, "admission.p50 < 4s": Passed,
-		"request.max < 3s": Passed, "handshake.max < 3s": Failed, "connect.max < 3s": Inconclusive,
+	for text, want := range map[string]outcome.Outcome{
+		"admission.max > 4s": outcome.Passed, "admission.max < 4s": outcome.Failed, "admission.max < 10s": outcome.Inconclusive, "admission.p50 < 4s": outcome.Passed,
+		"request.max < 3s": outcome.Passed, "handshake.max < 3s": outcome.Failed, "connect.max < 3s": outcome.Inconclusive,
 	} {
 		if got := (Groups{groupOf("busy", tally)}).Check("assert", parseCheck(t, text)); got.Outcome != want {
 			t.Errorf("%s = %s (%s), want %s", text, got.Outcome, got.Observed, want)
@@ -48,15 +49,15 @@ func TestClientsThatWereNotHeardFromDoNotPassACondition(t *testing.T) {
 	for _, c := range []struct {
 		tally     fleet.Tally
 		condition string
-		want      Outcome
+		want      outcome.Outcome
 	}{
-		{fleet.Tally{Connected: 5, Unconfirmed: 1}, "connected = 5", Inconclusive},
-		{fleet.Tally{Connected: 5, Unconfirmed: 1}, "connected >= 4", Passed},
-		{fleet.Tally{Connected: 5, Unconfirmed: 1}, "waiting = 0", Inconclusive},
-		{fleet.Tally{Connected: 1, NotDue: 9, Finished: admitted}, "admission.max < 2s", Inconclusive},
-		{fleet.Tally{Connected: 1, Finished: admitted}, "admission.max < 2s", Passed},
-		{fleet.Tally{GaveUp: 5}, "failed = 0", Inconclusive},
-		{fleet.Tally{GaveUp: 5, Counts: map[fleet.Counter]int{fleet.CountRefused: 5}}, "failed = 0", Passed},
+		{fleet.Tally{Connected: 5, Unconfirmed: 1}, "connected = 5", outcome.Inconclusive},
+		{fleet.Tally{Connected: 5, Unconfirmed: 1}, "connected >= 4", outcome.Passed},
+		{fleet.Tally{Connected: 5, Unconfirmed: 1}, "waiting = 0", outcome.Inconclusive},
+		{fleet.Tally{Connected: 1, NotDue: 9, Finished: admitted}, "admission.max < 2s", outcome.Inconclusive},
+		{fleet.Tally{Connected: 1, Finished: admitted}, "admission.max < 2s", outcome.Passed},
+		{fleet.Tally{GaveUp: 5}, "failed = 0", outcome.Inconclusive},
+		{fleet.Tally{GaveUp: 5, Counts: map[fleet.Counter]int{fleet.CountRefused: 5}}, "failed = 0", outcome.Passed},
 	} {
 		c.tally.Started = true
 		if got := (Groups{groupOf("busy", &c.tally)}).Check("until", parseCheck(t, c.condition)); got.Outcome != c.want {
@@ -96,9 +97,9 @@ func TestOneGroupsResponsesDoNotPassAConditionForAnother(t *testing.T) {
 		{fleet.Tally{Requests: true}, "denied = 0", ""}, // disconnected
 	} {
 		c.other.Started = true
-		want := Inconclusive
+		want := outcome.Inconclusive
 		if c.note == "" {
-			want = Passed
+			want = outcome.Passed
 		}
 		got := Groups{groupOf("busy", busy), groupOf("other", &c.other)}.Check("assert", parseCheck(t, c.condition))
 		if got.Outcome != want || !strings.Contains(got.Note, c.note) {
@@ -118,7 +119,7 @@ func TestAnyPercentileIsTheSampleOfItsRank(t *testing.T) {
 		"request.p99.91 = 1000s": true, "request.p99.9999 = 1000s": true, "request.max = 1000s": false,
 	} {
 		got := Groups{groupOf("busy", tally)}.Check("assert", parseCheck(t, text))
-		if got.Outcome != Passed || strings.Contains(got.Note, "the slowest") != tooFew {
+		if got.Outcome != outcome.Passed || strings.Contains(got.Note, "the slowest") != tooFew {
 			t.Errorf("%s = %+v, want a pass; too few samples: %v", text, got, tooFew)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -64,7 +65,7 @@ func (g *Group) retriesFasterThanLibrary() bool {
 // unmodelledAttempts is like [Groups.unmodelled], for a condition on the attempts of groups or subnets. A model that
 // retries too fast still decides a condition that holds for any count up to its own.
 func (all Groups) unmodelledAttempts(c *topology.Check, o *condition.Observation) (groups []string, why string) {
-	if !countsAttempts(c.Metric.Name) || c.Check(condition.Between(0, o.High, "")).Outcome == condition.Passed {
+	if !countsAttempts(c.Metric.Name) || c.Check(condition.Between(0, o.High, "")).Outcome == outcome.Passed {
 		return nil, ""
 	}
 	isCounted := func(g *Group) bool {
@@ -103,7 +104,7 @@ func UndecidedModels(checks []CheckResult) []string {
 	var groups []string
 	for i := range checks {
 		c := &checks[i]
-		if c.Outcome != Passed && !c.NoEvidence && len(c.Models) == 0 {
+		if c.Outcome != outcome.Passed && !c.NoEvidence && len(c.Models) == 0 {
 			return nil
 		}
 		groups = append(groups, c.Models...)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -30,14 +31,14 @@ func Latef(format string, args ...any) error {
 
 // CheckResult is one condition.
 type CheckResult struct {
-	Kind     string  `json:"kind"` // until or assert
-	Line     int     `json:"line"`
-	Column   int     `json:"column"`
-	Metric   string  `json:"metric"` // with its prefix
-	Expected string  `json:"expected"`
-	Observed string  `json:"observed"` // "" if nothing was measured
-	Outcome  Outcome `json:"outcome"`
-	Note     string  `json:"note"` // the source of the value, or why there is none
+	Kind     string          `json:"kind"` // until or assert
+	Line     int             `json:"line"`
+	Column   int             `json:"column"`
+	Metric   string          `json:"metric"` // with its prefix
+	Expected string          `json:"expected"`
+	Observed string          `json:"observed"` // "" if nothing was measured
+	Outcome  outcome.Outcome `json:"outcome"`
+	Note     string          `json:"note"` // the source of the value, or why there is none
 	// Value is in seconds, bytes, percent or a count. Unless Exact is set, it is a lower bound.
 	Value *float64 `json:"value,omitempty"`
 	Exact bool     `json:"exact"`
@@ -65,16 +66,16 @@ func Judge(kind string, c *topology.Check, o condition.Observation) CheckResult 
 	metric, expected, _ := strings.Cut(c.String(), " ")
 	r := CheckResult{
 		Kind: kind, Line: c.At.Line, Column: c.At.Column, Metric: metric, Expected: expected,
-		Observed: checked.Observed, Note: checked.Note, Outcome: Inconclusive,
+		Observed: checked.Observed, Note: checked.Note, Outcome: outcome.Inconclusive,
 	}
 	if o.Measured {
 		r.Value, r.Exact = &o.Low, o.Low == o.High
 	}
 	switch {
-	case checked.Outcome == condition.Failed:
-		r.Outcome = Failed
-	case checked.Outcome == condition.Passed:
-		r.Outcome = Passed
+	case checked.Outcome == outcome.Failed:
+		r.Outcome = outcome.Failed
+	case checked.Outcome == outcome.Passed:
+		r.Outcome = outcome.Passed
 	case checked.NoEvidence:
 		r.NoEvidence, r.Note = true, "no evidence: "+r.Note
 	case checked.Gap != nil:
@@ -87,7 +88,7 @@ func Judge(kind string, c *topology.Check, o condition.Observation) CheckResult 
 
 // LeaveOpen makes a result inconclusive because of the clients that it awaits.
 func (c *CheckResult) LeaveOpen() {
-	c.Outcome = Inconclusive
+	c.Outcome = outcome.Inconclusive
 	c.NoEvidence = false
 	c.Note = c.Awaits + " without a connection or a first response yet could change it"
 }
@@ -97,10 +98,10 @@ func HoldForNow(checks []CheckResult) bool {
 	assumed := slices.Clone(checks)
 	for i := range assumed {
 		if assumed[i].HoldsForNow {
-			assumed[i].Outcome = Passed
+			assumed[i].Outcome = outcome.Passed
 		}
 	}
-	return len(checks) > 0 && WorstOf(assumed) == Passed
+	return len(checks) > 0 && WorstOf(assumed) == outcome.Passed
 }
 
 // Problem describes a condition that did not pass.
@@ -109,22 +110,22 @@ func (c *CheckResult) Problem(file string) string {
 	if c.Observed != "" {
 		text += ", observed " + c.Observed
 	}
-	if c.Outcome == Inconclusive {
+	if c.Outcome == outcome.Inconclusive {
 		return text + "; not measured: " + c.Note
 	}
 	return text + " (" + c.Note + ")"
 }
 
 // WorstOf returns the outcome of conditions. Those without evidence count only if none has evidence.
-func WorstOf(checks []CheckResult) Outcome {
-	var outcomes []Outcome
+func WorstOf(checks []CheckResult) outcome.Outcome {
+	var outcomes []outcome.Outcome
 	for i := range checks {
 		if !checks[i].NoEvidence {
 			outcomes = append(outcomes, checks[i].Outcome)
 		}
 	}
 	if len(outcomes) == 0 && len(checks) > 0 {
-		return Inconclusive
+		return outcome.Inconclusive
 	}
-	return condition.Worst(outcomes...)
+	return outcome.Worst(outcomes...)
 }

@@ -3,6 +3,7 @@ package verdict
 import (
 	"fmt"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -125,7 +126,7 @@ func (all Groups) expectsEventsOf(c *topology.Check, g *Group) bool {
 func (all Groups) allowsUnserved(c *topology.Check, g *Group) bool {
 	isLowerBound := c.Metric.Name == g.healthMetric() && isFalseAt(c, 0)
 	allowsSome := c.Value < all.gaugeIfUnserved(c, 0)
-	return isLowerBound && allowsSome && all.Check("assert", c).Outcome != Failed
+	return isLowerBound && allowsSome && all.Check("assert", c).Outcome != outcome.Failed
 }
 
 // gaugeIfUnserved returns the value of connected, working or waiting if so many of a condition's clients lack service.
@@ -147,7 +148,7 @@ func (all Groups) gaugeIfUnserved(c *topology.Check, lacking int) float64 {
 }
 
 func isFalseAt(c *topology.Check, value float64) bool {
-	return c.Check(condition.Exactly(value, "")).Outcome == condition.Failed
+	return c.Check(condition.Exactly(value, "")).Outcome == outcome.Failed
 }
 
 // isUnexpectedlyUnserved reports whether more of the group's clients lack service at the end than the file expects.

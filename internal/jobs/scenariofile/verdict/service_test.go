@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -119,7 +120,7 @@ func TestAWaitForEvidenceDoesNotMakeALooseBoundExpectALockout(t *testing.T) {
 		l.Add(Tallies{"a": periodOf('k')}, time.Now())
 		l.EndWait()
 		l.Add(Tallies{"a": periodOf('k')}, time.Now())
-		l.Pass([]CheckResult{{Outcome: Passed}})
+		l.Pass([]CheckResult{{Outcome: outcome.Passed}})
 		if got := l.unexpectedlyUnserved(l.Groups()[0]); len(got) != unchecked {
 			t.Errorf("records %s: unchecked = %q, want %d entries", bound, got, unchecked)
 		}

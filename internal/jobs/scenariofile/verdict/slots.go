@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -70,7 +71,7 @@ func (all Groups) LimitsExplain(c *topology.Check, failed *CheckResult, full []F
 		return b.keptOut > 0
 	}
 	reachable := condition.Between(min(observed, value), max(observed, value), "")
-	return c.Check(reachable).Outcome == condition.Failed
+	return c.Check(reachable).Outcome == outcome.Failed
 }
 
 // backlog is the clients that have not been served yet, as far as a condition is about them.

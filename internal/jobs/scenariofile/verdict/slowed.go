@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -35,7 +36,7 @@ func (all Groups) MayHoldBySlowness(c *topology.Check, passed *CheckResult, w CP
 		return false
 	}
 	b := all.backlogOf(all.coveredBy(c), func(g *Group) int { return g.clientsDelayedByCPU(w) }, full)
-	return c.Check(b.withoutCPUWait(&c.Metric, *passed.Value, w)).Outcome != condition.Passed
+	return c.Check(b.withoutCPUWait(&c.Metric, *passed.Value, w)).Outcome != outcome.Passed
 }
 
 // withoutCPUWait returns the values that the metric of a passed condition could have had on a faster machine.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -34,7 +35,7 @@ func isDoubted(t *testing.T, g *Group, text string, w CPUWait, slots int) bool {
 	if c.Metric.Prefix != condition.GroupPrefix {
 		result = Judge("assert", c, condition.Exactly(float64(g.Connected), ""))
 	}
-	if result.Outcome != Passed {
+	if result.Outcome != outcome.Passed {
 		t.Fatalf("%s = %+v, want it passed", text, result)
 	}
 	return Groups{g}.MayHoldBySlowness(c, &result, w, limitOf(slots))
@@ -152,7 +153,7 @@ func TestAFullLimitExplainsAFailureOnlyIfItIsBelowWhatTheConditionNeeds(t *testi
 		groups := Groups{handshaking(10 * time.Second)}
 		check := parseCheck(t, c.condition)
 		result := groups.Check("assert", check)
-		if got := groups.LimitsExplain(check, &result, limitOf(c.slots)); result.Outcome != Failed || got != c.want {
+		if got := groups.LimitsExplain(check, &result, limitOf(c.slots)); result.Outcome != outcome.Failed || got != c.want {
 			t.Errorf("%s is %s, and %d slots explain it: %v, want %v", c.condition, result.Outcome, c.slots, got, c.want)
 		}
 	}

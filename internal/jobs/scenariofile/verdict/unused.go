@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
@@ -53,9 +54,9 @@ func (q *evaluation) outlastsTimeout() bool {
 	clients := float64(q.total.Connected + q.total.Waiting + q.total.NotDue)
 	switch q.Metric.Name {
 	case "connected":
-		return q.Check.Check(q.percentIfShare(condition.Between(0, clients-late, ""))).Outcome == condition.Failed
+		return q.Check.Check(q.percentIfShare(condition.Between(0, clients-late, ""))).Outcome == outcome.Failed
 	case "waiting":
-		return q.Check.Check(q.percentIfShare(condition.Between(late, clients, ""))).Outcome == condition.Failed
+		return q.Check.Check(q.percentIfShare(condition.Between(late, clients, ""))).Outcome == outcome.Failed
 	}
 	return false
 }
