@@ -17,9 +17,10 @@ func TestAnyLoginSinceANewPasswordMeetsIt(t *testing.T) {
 	}{
 		"logins fail":        {[]string{"{password: {alice: fresh}, until: {a.connected: 0, a.failed: '>= 4'}, timeout: 2m}"}, 0},
 		"logins are renewed": {[]string{"{use-password: {a: alice-secret}, for: 6s, assert: {dropped: 0, connected: 2}}"}, 0},
-		"a renewed login does not meet a limit": {
-			[]string{"{config: {broker1: {max.connections.per.ip: 0, max.connections.per.ip.overrides: '10.9.9.9:1'}}, " +
-				"for: 6s, assert: {dropped: 0, connected: 2}}"}, 2},
+		"a renewed login does not meet a limit": {[]string{
+			"{config: {broker1: {max.connections.per.ip: 0, max.connections.per.ip.overrides: '10.9.9.9:1'}}}",
+			"{for: 6s, assert: {dropped: 0, connected: 2}}",
+		}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

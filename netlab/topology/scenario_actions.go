@@ -75,7 +75,9 @@ func (r *stepResolver) resolveGroupAction(path string, step *Step) {
 // noteLockouts records the groups for which a step requires NAME.connected: 0 or NAME.working: 0.
 func (r *stepResolver) noteLockouts(step *Step) {
 	r.lockedOut = map[string]bool{}
-	for _, c := range slices.Concat(step.Until, step.Assert) {
+	checks := slices.Concat(step.Until, step.Assert)
+	for i := range checks {
+		c := &checks[i]
 		countsServed := c.Metric.Name == "connected" || c.Metric.Name == "working"
 		if countsServed && c.Op == condition.Equal && c.Value == 0 {
 			r.lockedOut[c.Prefix] = true

@@ -31,7 +31,7 @@ func usableByCauses() map[string][]string {
 			"Cause*", "CheckResult", "Failed", "Failure", "Finding", "FullLimit", "Group*", "HeavyLoss", "Unmet",
 		},
 		scenariofile + "plan": {
-			"*Config", "*Metric", "AppMetrics", "Applied", "AsWritten", "Covers", "Detour", "Family", "Is*", "Node",
+			"*Config", "*Metric", "AppMetrics", "Applied", "AsWritten", "Covers", "Detour", "Family", "Is*", "Never", "Node",
 			"Obstacle", "Permissions", "Plan", "Quota", "Reconnect", "RunnerListener", "State", "Step", "Subscribes", "Unbound",
 		},
 

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/wait"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/program"
@@ -127,6 +129,8 @@ func (r *run) stopExecNode(ctx context.Context, node *netlab.Node, s *plan.Step)
 	p.FollowNode(following, node, status.PID, upTime)
 	if s.Exit == nil {
 		err = r.programs.stopNormally(ctx, string(s.Action), p, s.At, r.programs.whileWaiting(ctx, p, stopTime, r.refresh))
+		// The step has not asked for this check, so its pass is no evidence for the step.
+		r.step.Checks = slices.DeleteFunc(r.step.Checks, func(c verdict.CheckResult) bool { return c.Outcome == outcome.Passed })
 	} else {
 		err = r.programs.endAndJudge(ctx, p, s, r.refresh)
 	}

@@ -2,6 +2,7 @@ package scenariofile
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -81,7 +82,7 @@ func (r *Result) attachChecks(p *plan.Plan) {
 		all = append(all, report.Check{Step: step, Name: "did not run", Outcome: outcome.Skipped})
 	}
 	report.Attach(all)
-	for _, what := range r.Unchecked {
+	for _, what := range slices.Concat(r.WithoutEvidence(), r.Unchecked) {
 		report.Attach(report.Unchecked(what))
 	}
 }

@@ -71,7 +71,7 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 	}
 	for _, result := range summary.Scenarios {
 		if result.Outcome == outcome.Passed {
-			addReach(&text, result)
+			addPass(&text, result)
 		} else {
 			fmt.Fprintf(&text, "\n%s: %s\n", strings.ToUpper(string(result.Outcome)), textfmt.Printable(result.Title()))
 			addMessage(&text, result)
@@ -112,11 +112,17 @@ func addMessage(text *strings.Builder, result *scenariofile.Result) {
 	}
 }
 
-// addReach says how long the clients of a scenario that passed were observed.
-func addReach(text *strings.Builder, result *scenariofile.Result) {
+// addPass says how long the clients of a scenario that passed were observed, and which conditions had nothing to count.
+func addPass(text *strings.Builder, result *scenariofile.Result) {
+	empty := result.WithoutEvidence()
+	label := outcome.Verdict{Outcome: outcome.Passed, Partial: len(empty) > 0}.Label()
+	line := strings.Replace(label, "passed", "PASSED", 1) + ": " + textfmt.Printable(result.Title())
 	if result.AfterLastChange != nil {
-		line := fmt.Sprintf("PASSED: %s: %v", textfmt.Printable(result.Title()), result.AfterLastChange)
-		text.WriteString("\n" + textfmt.Hanging("", line))
+		line += ": " + result.AfterLastChange.String()
+	}
+	text.WriteString("\n" + textfmt.Hanging("", line))
+	for _, condition := range empty {
+		text.WriteString(textfmt.Hanging("  nothing to count: ", textfmt.Printable(condition)))
 	}
 }
 

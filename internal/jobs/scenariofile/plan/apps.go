@@ -77,8 +77,9 @@ func (p *checker) checkApps() error {
 	}
 	for i := range p.Steps {
 		s := &p.Steps[i]
-		for _, check := range slices.Concat(s.Until, s.Assert) {
-			p.doubtSparseRecords(s, &check)
+		checks := slices.Concat(s.Until, s.Assert)
+		for k := range checks {
+			p.doubtSparseRecords(s, &checks[k])
 		}
 	}
 	for _, check := range p.Checks() {

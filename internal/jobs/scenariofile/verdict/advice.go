@@ -45,7 +45,7 @@ func (l *Ledger) explain(c *untriedChange, g *Group, prefix string) (problem, re
 	case state == awaitsReconnect && l.plan.RevokedPassword(l.step, g.Spec) != nil:
 		return l.explainOldPassword(g, reconnect)
 	case state == awaitsReconnect:
-		return "its clients have not connected since", reconnect + connect + unlessLetIn
+		return "not all its clients have connected since", reconnect + connect + unlessLetIn
 	case state == awaitsWindow && g.isExcluded():
 		return "it has not run for a whole quota window", fmt.Sprintf("add the steps {for: %v} and {%s}", c.needs.Window, expected)
 	case state == awaitsWindow:

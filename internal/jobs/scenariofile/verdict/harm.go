@@ -204,15 +204,21 @@ func (l *Ledger) judgeHarms(passed []topology.Check, results []CheckResult) {
 			}
 			log.tolerated[kind] = tolerated > 0
 			s.count -= min(tolerated, s.inStep)
-			lasts := kind == backlogs && (log.isBehind || g.WasThrottled())
-			if g.hasRecovered() && !lasts {
-				log.ended[kind] = log.unexpected(kind)
-				*s = harmEpisode{}
-			} else {
-				s.outlastsFrom = s.count > 0
-			}
+			log.endStep(kind, g)
 		}
 	}
+}
+
+// endStep ends the episode of a kind if the group has recovered.
+func (log *harmLog) endStep(kind harmKind, g *Group) {
+	s := &log.current[kind]
+	lasts := kind == backlogs && (log.isBehind || g.WasThrottled())
+	if !g.hasRecovered() || lasts {
+		s.outlastsFrom = s.count > 0
+		return
+	}
+	log.ended[kind] = log.unexpected(kind)
+	*s = harmEpisode{}
 }
 
 // hasRecovered reports whether the group's latest requests have all succeeded.

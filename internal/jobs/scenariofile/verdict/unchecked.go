@@ -40,7 +40,7 @@ func (l *Ledger) Unchecked() []string {
 			f.step = change.step
 			f.problem, f.remedy = l.explain(change, g, prefix)
 		case !l.checked[g.Spec.Name]:
-			f.problem = "no condition covers it"
+			f.problem = "no condition on a client metric covers it"
 			f.remedy = l.addWhileRunning(g, "{"+l.expectedCondition(g, prefix)+"}")
 		default:
 			continue
@@ -78,7 +78,8 @@ func (l *Ledger) Unstarted() []string {
 	return lines
 }
 
-// worstUntried returns the untried change that a group is furthest from trying, or nil. The earliest change wins a tie.
+// worstUntried returns the untried change that a group is furthest from trying, or nil. The latest change wins a tie,
+// because it may have undone the others, and steps at the end would try only its result.
 func (l *Ledger) worstUntried(g *Group) *untriedChange {
 	changes := slices.DeleteFunc(slices.Clone(l.untried[g.Spec.Name]), func(c *untriedChange) bool {
 		return !c.applies || g.staysLockedOutAfter(c)
@@ -86,6 +87,7 @@ func (l *Ledger) worstUntried(g *Group) *untriedChange {
 	if len(changes) == 0 {
 		return nil
 	}
+	slices.Reverse(changes)
 	return slices.MinFunc(changes, func(a, b *untriedChange) int { return cmp.Compare(a.state(), b.state()) })
 }
 
