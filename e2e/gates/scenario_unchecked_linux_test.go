@@ -56,3 +56,19 @@ func TestARunFailsIfExpectAndTheACLsDisagree(t *testing.T) {
 		})
 	}
 }
+
+func TestAMistakeInAConfigFileStopsValidateRunAndCheck(t *testing.T) {
+	t.Parallel()
+	harness.NeedRoot(t)
+	for timeout, want := range map[string]int{"45000": 0, "30000": 2} {
+		dir := t.TempDir()
+		harness.WriteFile(t, dir, "server.properties", "group.consumer.session.timeout.ms="+timeout+"\n")
+		file := harness.WriteFile(t, dir, "s.yaml", "name: mistake-"+timeout+"\n"+harness.PlainSubnet+
+			"nodes: {b: {kind: broker, config-file: server.properties, accepted: {group.consumer.session.timeout.ms: any}}}\n"+
+			"expect: [{principal: 'User:alice', from: 10.1.0.7, resource: 'Topic:t', operations: {WRITE: allow}}]\n"+
+			"clients: {a: {count: 1}}\nsteps: ["+aConnects+"]\n")
+		for _, command := range [][]string{{"lab", "validate"}, {"run", "--wait", "no"}, {"check"}} {
+			harness.Brokerlab(t, append(command, file)...).Expect(t, want)
+		}
+	}
+}

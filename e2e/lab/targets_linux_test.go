@@ -37,6 +37,19 @@ func TestABenchComparesTheValuesOfARepeatedKey(t *testing.T) {
 	}
 }
 
+func TestABenchThatEndsBeforeItsSecondValueKeepsTheFileOfASingleRun(t *testing.T) {
+	t.Parallel()
+	harness.NeedRoot(t)
+	dir := t.TempDir()
+	saved := harness.WriteFile(t, dir, "run.json", "earlier")
+	got := harness.Brokerlab(t, "bench", "connections", "--target", "brokerlab", "--steps", "5", "--settle", "0", "--warm-up", "0",
+		"--set", "ssl.key.password=", "--set", "ssl.key.password=x", "--save", saved)
+	others, _ := filepath.Glob(filepath.Join(dir, "run-*.json"))
+	if got.Code == 0 || harness.ReadFile(t, saved) != "earlier" || len(others) != 1 {
+		t.Errorf("bench = exit %d with the files %q, want an error, run.json unchanged and one more file\n%s", got.Code, others, got.Stderr)
+	}
+}
+
 func TestARunComparesARepeatedKeyAndAppliesTheOthersToEachRun(t *testing.T) {
 	t.Parallel()
 	file := harness.WriteFile(t, t.TempDir(), "set.yaml", harness.ScenarioHead+"  - {connect: [apps, more, pollers], until: {connected: 11}}\n") // the file admits 6

@@ -24,6 +24,7 @@ type Run struct {
 	Coverage  Coverage
 	Notes     []string // assumptions that the results depend on
 	Unchecked []string // what the lab does not show about its config-files
+	Mistakes  []string // of those files, with which the real broker would not work
 	Started   time.Time
 	Err       error // why the check did not start or end properly, or nil
 
@@ -57,6 +58,8 @@ func (r *Run) doubt() error {
 		first := slices.IndexFunc(r.Results, func(result Result) bool { return result.Outcome == outcome.Inconclusive })
 		return fmt.Errorf("%d of %d decisions are inconclusive; the first error: %s",
 			counts[outcome.Inconclusive], len(r.Results), r.Results[first].Why)
+	case len(r.Mistakes) > 0:
+		return errors.New(textfmt.Printable(r.Mistakes[0]))
 	case !r.OnCluster && slices.Contains(r.Notes, serverconfig.IgnoredACLs):
 		return errors.New("no result holds for the source, which has no authorizer and allows every request: " +
 			"to test the ACLs before you enable one, give lab init --set authorizer.class.name=" + broker.StandardAuthorizer)

@@ -21,7 +21,6 @@ func TestValidationRefusesValuesThatBothProductsRefuse(t *testing.T) {
 		{config("num.network.threads: 7"), config("num.network.threads: 6")},
 		{restart("advertised.listeners: 'PLAINTEXT://0.0.0.0:9092'"), restart("advertised.listeners: 'PLAINTEXT://b:9092'")},
 		{restart("advertised.listeners: 'OTHER://b:9092'"), restart("advertised.listeners: 'SSL://b:9093'")},
-		{restart("ssl.principal.mapping.rules: 'RULE:('"), restart("ssl.principal.mapping.rules: DEFAULT")},
 		{restart("connections.max.idle.ms: 50"), restart("connections.max.idle.ms: 5000")},
 		{restart(authorizer + ", super.users: admin"), restart(authorizer + ", super.users: 'User:admin'")},
 	} {

@@ -31,10 +31,10 @@ func checkSharedRules(lab *topology.Lab, n *topology.Node) error {
 }
 
 // isSharedRule reports whether every release of Kafka refuses the values of a key that brokerlab's broker refuses.
+// That is not so for mapping rules, because Java's patterns can do more than Go's.
 func isSharedRule(key string, properties map[string]string) bool {
 	switch config, _ := kafkaconfig.Resolve(key); config.Name {
-	case "max.connections.per.ip.overrides", "advertised.listeners", "ssl.principal.mapping.rules",
-		"connection.failed.authentication.delay.ms":
+	case "max.connections.per.ip.overrides", "advertised.listeners", "connection.failed.authentication.delay.ms":
 		return true
 	default:
 		return key == "super.users" && strings.HasSuffix(properties["authorizer.class.name"], ".StandardAuthorizer")

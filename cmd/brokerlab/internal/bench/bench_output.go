@@ -51,15 +51,18 @@ func (o *benchOptions) outputs() []flagFile {
 	return slices.DeleteFunc(all, func(f flagFile) bool { return f.path == "" })
 }
 
+// plansSeveralRuns reports whether the flags ask for more than one run, however many have ended.
+func (o *benchOptions) plansSeveralRuns() bool {
+	variants, _ := o.combine()
+	return len(variants) > 1
+}
+
 // variantFiles are the files of --save if it saves several runs. Invalid flags give none, and are reported when the run starts.
 func (o *benchOptions) variantFiles() []string {
-	if o.save == "" {
+	if o.save == "" || !o.plansSeveralRuns() {
 		return nil
 	}
 	variants, _ := o.combine()
-	if len(variants) < 2 {
-		return nil
-	}
 	var paths []string
 	for i := range variants {
 		paths = append(paths, runFilePath(o.save, variants[i].Name))
@@ -148,7 +151,7 @@ func (o *benchOptions) saveRuns(runs []connbench.Named) error {
 	var errs []error
 	for _, r := range runs {
 		path := o.save
-		if len(runs) > 1 {
+		if o.plansSeveralRuns() {
 			path = runFilePath(o.save, r.Name)
 		}
 		var text bytes.Buffer
@@ -191,7 +194,7 @@ type benchDocument struct {
 func (o *benchOptions) printJSON(env cli.Env, runs, all []connbench.Named) error {
 	doc := benchDocument{Gate: o.checked}
 	switch {
-	case o.measuring() && len(runs) == 1:
+	case o.measuring() && !o.plansSeveralRuns():
 		doc.Result = runs[0].Result
 	case o.numbers || o.checked != nil:
 	case o.measuring() && o.report == "":

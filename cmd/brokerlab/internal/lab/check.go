@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/mistakes"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/templab"
@@ -38,6 +39,7 @@ type checkOptions struct {
 
 	replaced  labconfig.Replacements
 	unchecked []string // what the lab does not show about its config-files
+	mistakes  []string
 }
 
 // NewCheck returns the command brokerlab check.
@@ -103,7 +105,7 @@ func (o *checkOptions) run(ctx context.Context, env cli.Env, path string) error 
 	if err != nil {
 		return cli.DefaultStatus(cli.StatusNotRun, err)
 	}
-	run.Unchecked = o.unchecked
+	run.Unchecked, run.Mistakes = o.unchecked, o.mistakes
 	o.check(ctx, env, run, file, book)
 	if err := o.writeReport(run); err != nil {
 		run.Err = errors.Join(run.Err, err)
@@ -169,6 +171,7 @@ func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*top
 	}
 	if err == nil && o.Servers == "" {
 		o.unchecked = labconfig.Unchecked(file)
+		o.mistakes = mistakes.Fatal(netlab.Localize(file))
 		file = labconfig.WithAdmin(file)
 		o.replaced = labconfig.Replaced(file)
 	}

@@ -5,6 +5,7 @@ package run
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -14,6 +15,18 @@ import (
 
 // implements returns all values of --implements as one list.
 func (o *runOptions) implements() string { return strings.Join(o.kips, ",") }
+
+// filterTerm matches a label of a label filter, or a negated label or group.
+var filterTerm = regexp.MustCompile(`!\s*\([^()]*\)|!?\s*[\w-]+`)
+
+// labelsOf returns the labels that a label filter asks for, and its negated terms as they are.
+func labelsOf(filter string) []string {
+	terms := filterTerm.FindAllString(filter, -1)
+	for i := range terms {
+		terms[i] = strings.TrimSpace(terms[i])
+	}
+	return terms
+}
 
 // checkKIPs refuses each KIP among the selected names that the target is not known to have. Some specs of such a KIP
 // would pass all the same, because they test what Kafka has without it.

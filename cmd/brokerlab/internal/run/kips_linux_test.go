@@ -27,3 +27,14 @@ func TestTheKIPsThatTheTargetIsNotKnownToHaveAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestALabelFilterNamesTheKIPsThatItDoesNotNegate(t *testing.T) {
+	for filter, isRefused := range map[string]bool{
+		"kip-1276 || kip-1015": true, "(kip-1015)": true, "!long && kip-1015": true,
+		"limits && !kip-1015": false, "! (kip-1324 || kip-1015)": false, "": false,
+	} {
+		if err := checkKIPs(stage.Product{Kafka: "4.4.0"}, labelsOf(filter)); (err != nil) != isRefused {
+			t.Errorf("checkKIPs(%q) = %v, want an error: %t", filter, err, isRefused)
+		}
+	}
+}

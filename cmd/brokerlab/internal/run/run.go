@@ -248,7 +248,7 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	if len(specs) == 0 {
 		return fmt.Errorf("no spec matches the label filter %q", o.filter)
 	}
-	err = errors.Join(o.check(ctx, options.Target), checkKIPs(options.Target, append(suites, o.focus, o.filter)))
+	err = errors.Join(o.check(ctx, options.Target), checkKIPs(options.Target, slices.Concat(suites, []string{o.focus}, labelsOf(o.filter))))
 	if err != nil {
 		return err
 	}
