@@ -91,6 +91,8 @@ func adviceCases() map[string]adviceCase {
 		"a change beside other kinds of groups": {stepList: file(plain,
 			"a: {count: 2}, b: {count: 2, app: java-producer, topic: t, every: 200ms}, c: {count: 2, behaviour: silent}",
 			aConnects, "{connect: [b, c], until: {b.working: 100%}, timeout: 2m}", raisesLimit)},
+		"a higher limit admits some more clients": {stepList: file(labWithConfig("max.connections: 5"), "a: {count: 10, "+asksOften+"}",
+			"{connect: a, until: {connected: 5, waiting: 5}, timeout: 2m}", "{config: {broker1: {max.connections: 7}}}")},
 		"a restart without a condition": {stepList: file(plain, "a: {count: 2, reconnect: java}", aConnects, "{restart: broker1}")},
 		"a ramp has not ended":          {stepList: file(plain, "a: {count: 8, rate: 1}", "{connect: a, until: {connected: '>= 1'}, timeout: 2m}")},
 		"a group is never connected":    {stepList: file(plain, "a: {count: 1}, b: {count: 1}", aConnects)},

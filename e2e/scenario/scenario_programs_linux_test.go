@@ -71,6 +71,7 @@ func TestAProgramDecidesTheVerdict(t *testing.T) {
 			1,
 			[]string{"end status: expected = 0, observed 1", "| lost 1 records"},
 		},
+		"a node at the end": {"exec sh app.sh 1", awaitReady, 1, []string{"end lb.status: expected = 0, observed 1", "| lost 1 records"}},
 		"expected status": {
 			"", startApp("exit 4") + "  - {await: app, status: 4}\n  - {exec: {in: dc, cmd: 'echo hi; exit 2'}, status: 2, output: ^hi$}\n",
 			0,

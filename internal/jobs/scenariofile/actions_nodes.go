@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/wait"
@@ -81,7 +82,7 @@ func (r *run) end(ctx context.Context, node *netlab.Node, s *plan.Step) error {
 	case s.Does.Waits:
 		stop = func(ctx context.Context) error { return r.awaitNode(ctx, node, s) }
 	case node.Kind == topology.Exec:
-		stop = func(ctx context.Context) error { return r.stopExecNode(ctx, node, s) }
+		stop = func(ctx context.Context) error { return r.stopExecNode(ctx, node, s, r.refresh) }
 	}
 	if err := stop(ctx); err != nil {
 		return err
@@ -114,7 +115,7 @@ func (r *run) awaitNode(ctx context.Context, node *netlab.Node, s *plan.Step) er
 }
 
 // stopExecNode stops a node of kind exec, and checks how its program ends.
-func (r *run) stopExecNode(ctx context.Context, node *netlab.Node, s *plan.Step) error {
+func (r *run) stopExecNode(ctx context.Context, node *netlab.Node, s *plan.Step, refresh refreshFunc) error {
 	p := r.nodes.asProgram(node)
 	status, err := node.Status(ctx)
 	if status.State == netlab.StatePaused { // it could not handle SIGTERM
@@ -128,16 +129,36 @@ func (r *run) stopExecNode(ctx context.Context, node *netlab.Node, s *plan.Step)
 	defer cancel()
 	p.FollowNode(following, node, status.PID, upTime)
 	if s.Exit == nil {
-		err = r.programs.stopNormally(ctx, string(s.Action), p, s.At, r.programs.whileWaiting(ctx, p, stopTime, r.refresh))
+		err = r.programs.stopNormally(ctx, string(s.Action), p, s.At, r.programs.whileWaiting(ctx, p, stopTime, refresh))
 		// The step has not asked for this check, so its pass is no evidence for the step.
 		r.step.Checks = slices.DeleteFunc(r.step.Checks, func(c verdict.CheckResult) bool { return c.Outcome == outcome.Passed })
 	} else {
-		err = r.programs.endAndJudge(ctx, p, s, r.refresh)
+		err = r.programs.endAndJudge(ctx, p, s, refresh)
 	}
 	if err != nil {
 		return err
 	}
 	return node.Stop(ctx)
+}
+
+// stopExecNodes stops the exec nodes of a run that has passed so far, and returns how their programs have ended.
+func (r *run) stopExecNodes(ctx context.Context) (outcome.Outcome, string) {
+	end := &plan.Step{Step: &topology.Step{Action: "end", At: r.step.planned.At}}
+	r.step.StepResult = &StepResult{Number: r.step.Number}
+	ignoreClients := func(context.Context) error { return nil } // they may depend on these nodes
+	for _, node := range slices.Backward(r.live.Nodes()) {
+		if node.Kind != topology.Exec || r.nodes.isStopped(node.Name) {
+			continue
+		}
+		if err := r.stopExecNode(ctx, node, end, ignoreClients); err != nil {
+			return outcome.Inconclusive, fmt.Sprintf("%s: after the last step: %v", r.Result.File, err)
+		}
+	}
+	var lines []string
+	for i := range r.step.Checks {
+		lines = append(lines, r.step.Checks[i].Problem(r.Result.File))
+	}
+	return verdict.WorstOf(r.step.Checks), strings.Join(append(lines, r.step.Notes...), "\n")
 }
 
 // move gives a stopped node other addresses. The clients learn them first, so that no attempt hangs at an old one.

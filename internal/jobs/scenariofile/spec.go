@@ -51,6 +51,9 @@ func (s *Scenario) runSpec(ctx context.Context, w Watcher) {
 	s.Result.AfterLastChange = nil
 	w.Began(&s.Result)
 	s.Result.Outcome, s.Result.Message = r.all(ctx)
+	if s.Result.Outcome == outcome.Passed {
+		s.Result.Outcome, s.Result.Message = r.stopExecNodes(ctx)
+	}
 	s.Result.Seconds = time.Since(r.began).Seconds()
 	if s.prepareRepeat() { //nolint:contextcheck // the checks of a library have their own timeout
 		ginkgo.Skip("the run is repeated with libraries")

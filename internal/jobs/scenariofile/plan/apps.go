@@ -158,7 +158,7 @@ func (p *checker) doubtRoute(c *topology.Clients) {
 		}) {
 			if !p.hasAppBeside(c) {
 				p.doubt("%s: group %s stays at %s, but real clients would go on to %s, which %s advertises: advertise %s://%s, "+
-					"or give a group of that listener app: java-producer and a topic", c.At, c.Name, to.Node,
+					"or give a group of that listener app: java-producer, and require {working: 100%%}", c.At, c.Name, to.Node,
 					net.JoinHostPort(host, strconv.Itoa(port)), broker.Name,
 					c.Listener.Name, net.JoinHostPort(to.Node, strconv.Itoa(int(to.Address.Port()))))
 			}
@@ -167,10 +167,13 @@ func (p *checker) doubtRoute(c *topology.Clients) {
 	}
 }
 
-// hasAppBeside reports whether applications use the listener of a group, in the same cluster.
+// hasAppBeside reports whether a condition requires that applications work on the listener of a group, in the same cluster.
 func (p *Plan) hasAppBeside(c *topology.Clients) bool {
 	return slices.ContainsFunc(p.groups(), func(other *topology.Clients) bool {
-		return other.App != nil && other.Listener.Name == c.Listener.Name && slices.Contains(p.BrokersOf(other), c.Broker)
+		isBeside := other.App != nil && other.Listener.Name == c.Listener.Name && slices.Contains(p.BrokersOf(other), c.Broker)
+		return isBeside && slices.ContainsFunc(p.Checks(), func(check *topology.Check) bool {
+			return check.Metric.Name == "working" && Covers(check, other.Name) && !check.HoldsAtZero()
+		})
 	})
 }
 

@@ -54,13 +54,20 @@ func TestGroupThatIgnoresAdvertisedListenersIsUnchecked(t *testing.T) {
 		{wrong, "behaviour: produce, topic: t", ""},
 		{"", "to: lb, app: java-producer, topic: t", ""},
 		{"", "behaviour: idle", ""},
-		{wrong, "behaviour: idle}, apps: {count: 1, app: java-producer, topic: t", ""},
+		{wrong, "behaviour: idle}, apps: {count: 1, app: java-producer, topic: t", "group a stays at broker1"},
 	} {
 		s, err := loadGroup(t, c.config, c.group, "connected: 2")
 		NewWithT(t).Expect(err).NotTo(HaveOccurred())
 		if got := strings.Join(s.Unchecked, "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("warnings of {%s} with {%s} = %q, want %q", c.group, c.config, got, c.want)
 		}
+	}
+}
+
+func TestApplicationsThatMustWorkTestTheAdvertisedAddressForOtherGroups(t *testing.T) {
+	for until, unchecked := range map[string]int{"connected: 2, apps.working: 1": 0, "connected: 2, apps.working: 0": 1} {
+		p, err := loadGroup(t, "", "to: lb}, apps: {count: 1, to: lb, app: java-producer, topic: t", until)
+		NewWithT(t).Expect(p, err).To(HaveField("Unchecked", HaveLen(unchecked)), until)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/step/action"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -60,6 +61,14 @@ func (p *Plan) NeedsOf(s *Step, c *topology.Clients) (_ Needs, ok bool) {
 func (s *Step) ChangesAccess() bool {
 	startsChanged := s.Does.Starts && (len(s.Configs) > 0 || s.Version != "")
 	return len(s.AddACLs)+len(s.RemoveACLs) > 0 || s.Does.ChangesCredentials || startsChanged
+}
+
+// ChangesLogins reports whether a step can change the principal of a new connection, or whether it gets one.
+func (s *Step) ChangesLogins() bool {
+	return s.Does.ChangesCredentials || slices.ContainsFunc(s.Configs, func(c topology.ConfigChange) bool {
+		config, _ := kafkaconfig.Resolve(c.Key)
+		return strings.HasPrefix(config.Name, "ssl.") || strings.HasPrefix(config.Name, "sasl.") || strings.HasPrefix(config.Name, "principal.")
+	})
 }
 
 // Interrupts reports whether a step injects a fault that can fail a group's requests: it ends, starts or pauses a node

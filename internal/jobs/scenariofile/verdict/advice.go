@@ -33,15 +33,19 @@ func (l *Ledger) explain(c *untriedChange, g *Group, prefix string) (problem, re
 	reconnect := fmt.Sprintf("add the steps {disconnect: %s} and ", allGroups)
 	unlessLetIn := ""
 	if g.isExcluded() && g.History.exclusion.step < c.step.Number {
-		unlessLetIn = fmt.Sprintf("; if the change should let it in, end with {%s} instead", g.healthyCondition(prefix))
+		unlessLetIn = fmt.Sprintf("; if the change should let it in, give the last of those steps %s instead", g.healthyCondition(prefix))
 	}
 	switch state := c.state(); {
 	case g.stopped && state == awaitsRecovery:
 		return "it was disconnected before all its clients were seen unharmed", "add the step " + connect + unlessLetIn
 	case g.stopped:
 		return "it is disconnected, and has not tried the change", "add the step " + connect + unlessLetIn
-	case g.isExpectedLockedOut():
-		return "no condition says that it is still locked out", g.expectLockout(c, connect) + unlessLetIn
+	case g.isExpectedLockedOut() && !g.isConnectedAndDenied():
+		// A disconnect would hide a client that has stayed connected.
+		return "no condition says that it is still locked out",
+			fmt.Sprintf("add the steps {until: {%s.%s: 0}} and %s", g.Spec.Name, g.healthMetric(), connect+unlessLetIn)
+	case g.isExpectedLockedOut() && !l.keepsOldLogins(g):
+		return "no condition says that it is still denied", fmt.Sprintf("add the step {%s}", expected) + unlessLetIn
 	case state == awaitsReconnect && l.plan.RevokedPassword(l.step, g.Spec) != nil:
 		return l.explainOldPassword(g, reconnect)
 	case state == awaitsReconnect:
@@ -59,37 +63,40 @@ func (l *Ledger) explain(c *untriedChange, g *Group, prefix string) (problem, re
 	return cmp.Or(g.describeHarm(nil), "it had not recovered") + " afterwards, and no condition says so", g.awaitRecovery(prefix)
 }
 
-// expectLockout returns the steps that show that a group is still locked out after a change. They have no disconnect,
-// which would hide a client that has stayed connected. connect is the step that starts the group again.
-func (g *Group) expectLockout(c *untriedChange, connect string) string {
-	noneServed := fmt.Sprintf("{until: {%s.%s: 0}}", g.Spec.Name, g.healthMetric())
-	isDenied := g.Connected > 0 && !g.History.exclusion.isByLogin
-	switch {
-	case g.Spec.App != nil && !c.needsNewStart():
-		return "add the step " + noneServed
-	case g.Spec.App == nil && isDenied:
-		return fmt.Sprintf("add the step {%s}", g.History.exclusion.condition)
-	}
-	return "add the steps " + noneServed + " and " + connect
+// isConnectedAndDenied reports whether a group without an application is kept out by ACLs, which close no connection.
+func (g *Group) isConnectedAndDenied() bool {
+	return g.Spec.App == nil && g.Connected > 0 && g.History.exclusion.isByDenial
+}
+
+// keepsOldLogins reports whether a group's connections are older than a change that could give it another principal.
+func (l *Ledger) keepsOldLogins(g *Group) bool {
+	return slices.ContainsFunc(l.untried[g.Spec.Name], func(c *untriedChange) bool {
+		return c.needs.Reconnects && c.step.ChangesLogins()
+	})
 }
 
 // explainOldPassword is [Ledger.explain] for a group whose next login fails. reconnect begins the steps that connect it again.
 func (l *Ledger) explainOldPassword(g *Group, reconnect string) (problem, remedy string) {
-	const keepIt = "give it the new one with use-password, or to expect "
 	name := g.Spec.Name
+	usePassword := fmt.Sprintf("{use-password: {%s: PASSWORD}}", name)
 	if session := l.plan.Applied(l.step.After, g.Spec.Broker, g.Spec, plan.SessionConfig).Duration(); session != plan.Never {
 		return "its clients have the old password, and have not logged in since", fmt.Sprintf(
-			keepIt+"its lockout, add the step {until: {%s.%s: 0}, timeout: %v}", name, g.healthMetric(), session+g.Round+time.Minute)
+			"to keep it working, follow that step with %s; to expect its lockout, add the step {until: {%s.%s: 0}, timeout: %v}",
+			usePassword, name, g.healthMetric(), session+g.Round+time.Minute)
 	}
 	return "its clients have the old password, and stay connected without " + plan.SessionConfig, fmt.Sprintf(
-		keepIt+"only that new logins fail, %s{connect: %s, for: 5s, assert: {%s.%s: 0}}", reconnect, allGroups, name, g.healthMetric())
+		"to keep it working, end the file with %s, {disconnect: %s} and {connect: %[2]s, %s}; "+
+			"to expect only that new logins fail, %s{connect: %[2]s, for: 5s, assert: {%[5]s.%s: 0}}",
+		usePassword, allGroups, g.healthyCondition(name+"."), reconnect, name, g.healthMetric())
 }
 
 // expectedCondition returns the keys of a step that passes if the group stays as it is, also after a new connect.
 func (l *Ledger) expectedCondition(g *Group, prefix string) string {
+	exclusion := &g.History.exclusion
+	hasNewCount := g.isUnexpectedlyUnserved() && !exclusion.isByLogin && !exclusion.isByDenial
 	switch {
-	case g.isExcluded():
-		return g.History.exclusion.condition
+	case g.isExcluded() && !hasNewCount:
+		return exclusion.condition
 	case l.isDenied(g):
 		return fmt.Sprintf(`until: {%s.denied: "> 0"}`, g.Spec.Name)
 	case g.isUnexpectedlyUnserved() && !l.mayStillBeServed(g):
@@ -161,20 +168,40 @@ func (l *Ledger) mayStillBeServed(g *Group) bool {
 	return isRetrying && (isRecovering || exceedsRate)
 }
 
+// census counts the groups that run at the end.
+type census struct {
+	connected int
+	hasApps   bool
+	startedIn map[int]int // how many groups each step has connected
+}
+
+// finalCensus returns the census of the latest reading. Each of thousands of groups may ask for it.
+func (l *Ledger) finalCensus() *census {
+	if l.census != nil {
+		return l.census
+	}
+	l.census = &census{startedIn: map[int]int{}}
+	for _, g := range l.Groups().Where(func(g *Group) bool { return !g.stopped }) {
+		l.census.connected += g.Connected
+		l.census.hasApps = l.census.hasApps || g.Spec.App != nil
+		l.census.startedIn[g.History.startedIn]++
+	}
+	return l.census
+}
+
 // expectUnserved returns the keys of a step that expects the clients that a group lacks. Groups that connect together
 // race for the slots of a limit, and so do the connections of applications, so only the sum of those is known.
 func (l *Ledger) expectUnserved(g *Group) string {
 	served := g.Spec.Count - g.History.service.unserved
 	own := fmt.Sprintf("%s.%s: %d", g.Spec.Name, g.healthMetric(), served)
-	running := l.Groups().Where(func(other *Group) bool { return !other.stopped })
-	isRival := func(other *Group) bool { return other.Spec != g.Spec && other.History.startedIn == g.History.startedIn }
-	hasApps := slices.ContainsFunc(running, func(other *Group) bool { return other.Spec.App != nil })
-	mayHaveRaced := !g.stopped && g.History.LoginError == "" && !l.plan.HasOutage(l.step.After, g.Spec)
+	running := l.finalCensus()
+	hasRivals := !g.stopped && running.startedIn[g.History.startedIn] > 1
+	hasOwnCause := g.History.LoginError != "" || l.plan.HasOutage(l.step.After, g.Spec)
 	switch {
 	case g.Spec.App != nil && served > 0:
 		own = g.Spec.Name + `.working: "< 100%"`
-	case mayHaveRaced && !hasApps && slices.ContainsFunc(running, isRival):
-		own = fmt.Sprintf("connected: %d", running.sum(false).Connected)
+	case hasRivals && !hasOwnCause && !running.hasApps:
+		own = fmt.Sprintf("connected: %d", running.connected)
 	}
 	return "for: 3s, assert: {" + own + "}"
 }

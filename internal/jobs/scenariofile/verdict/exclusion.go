@@ -3,6 +3,7 @@ package verdict
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -11,37 +12,50 @@ import (
 
 // exclusion records that a passed condition has expected a group to be kept out, and that it has not been served since.
 type exclusion struct {
-	step      int    // of that condition; 0 if the group is not kept out
-	condition string // the keys of a step that passes if the group is still kept out after a new connect
-	isByLogin bool   // a login has failed, and all clients of a group have the same credentials
+	step       int    // of that condition; 0 if the group is not kept out
+	condition  string // the keys of a step that passes if the group is still kept out after a new connect
+	isByLogin  bool   // a login has failed, and all clients of a group have the same credentials
+	isByDenial bool   // requests were denied, on connections that may still be open
 }
 
 // lockout says whether a whole group was kept out at the latest reading that could tell.
 type lockout struct {
 	isTotal bool // no client is served
-	// isTrying is set if each client would notice that it is let in: it is an application, its requests are denied, or
-	// it waits in an attempt.
+	// isTrying is set if each client without an application would notice that it is let in, because its requests are
+	// denied or it waits in an attempt. Of applications, one must wait in an attempt.
 	isTrying bool
+	// rejectedAt is the latest reading at which applications had an error, or an attempt that did not succeed.
+	rejectedAt time.Time
 }
 
-func (o *lockout) add(period *Group) {
-	if period.Spec.App != nil { // it is undecided at the start of each step
-		o.isTotal = period.NotWorking() == period.Spec.Count || o.isTotal && period.Working == 0
-		o.isTrying = true
+func (o *lockout) add(period *Group, now time.Time) {
+	if period.Spec.App == nil {
+		allFail := period.Health.Failing == period.Spec.Count && period.Health.Unanswered == 0
+		o.isTotal = period.Connected == 0 || allFail
+		o.isTrying = period.GaveUp+period.NotDue == 0 && period.Waiting <= period.Opening
 		return
 	}
-	allFail := period.Health.Failing == period.Spec.Count && period.Health.Unanswered == 0
-	o.isTotal = period.Connected == 0 || allFail
-	o.isTrying = period.GaveUp+period.NotDue == 0 && period.Waiting <= period.Opening
+	staysOut := o.isTotal && period.Working == 0 // an application is undecided at the start of each step
+	o.isTotal = period.NotWorking() == period.Spec.Count || staysOut
+	o.isTrying = period.Opening > 0
+	if period.Counts[fleet.CountErrors]+period.Counts[fleet.CountFailed]+period.Counts[fleet.CountRefused] > 0 {
+		o.rejectedAt = now
+	}
 }
 
-// staysLockedOutAfter reports whether a condition has expected the group's lockout since a change, and all its clients
-// are still kept out. New connections would show no more.
-func (g *Group) staysLockedOutAfter(c *untriedChange) bool {
+// staysLockedOutAfter reports whether a condition has expected a group's lockout since a change, and all its clients
+// are still kept out, so that new connections would show no more.
+func (l *Ledger) staysLockedOutAfter(c *untriedChange, g *Group) bool {
 	h := &g.History
-	isExpected := h.exclusion.step >= c.step.Number
-	hasTried := !c.needs.Reconnects || h.lockout.isTrying && !c.needsNewStart()
-	return isExpected && h.lockout.isTotal && hasTried
+	if isExpected := h.exclusion.step >= c.step.Number; !isExpected || !h.lockout.isTotal {
+		return false
+	}
+	if !c.needs.Reconnects {
+		return true
+	}
+	hasTried := h.lockout.isTrying || h.lockout.rejectedAt.After(c.since)
+	keepsOldPrincipal := h.exclusion.isByDenial && c.step.ChangesLogins()
+	return hasTried && !keepsOldPrincipal && !c.needsNewStart() && !l.plan.IsCutOff(l.step.After, g.Spec)
 }
 
 // isExpectedLockedOut reports whether a condition has expected that none of the group's clients is served.
@@ -64,6 +78,7 @@ func (l *Ledger) noteExclusions(passed []topology.Check) {
 		case g.stopped:
 		case isExpected && g.Counts[fleet.CountDenied] > 0:
 			exclude(`until: {%s.denied: "> 0"}`, g.Spec.Name)
+			h.exclusion.isByDenial = true
 		case isExpected && g.Counts[fleet.CountFailed] > 0:
 			exclude(`until: {%s.failed: "> 0"}`, g.Spec.Name)
 			h.exclusion.isByLogin = true

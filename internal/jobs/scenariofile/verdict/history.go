@@ -73,7 +73,7 @@ func (h *History) add(period *Group, now time.Time) {
 		h.ranUntil = now
 	}
 	h.service.unserved = period.overdue()
-	h.lockout.add(period)
+	h.lockout.add(period, now)
 	if period.credentialChecks() > 0 {
 		h.connectedAt = now
 	}

@@ -56,6 +56,8 @@ type Ledger struct {
 	timed             bool // see [Ledger.isTimed]
 	hasSeveralBrokers bool
 	betweenSteps      Tallies // what the clients have seen since [Ledger.BeginEnding]; nil during a step
+
+	census *census // the cache of [Ledger.finalCensus]; nil after each reading
 }
 
 // NewLedger returns the ledger before the first step.
@@ -108,6 +110,7 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 // Add adds what the clients have seen since the last call to the current step. readAt is when that reading began.
 func (l *Ledger) Add(later Tallies, readAt time.Time) {
 	l.readAt = readAt
+	l.census = nil
 	now := time.Now()
 	for name, t := range later {
 		period := &Group{Tally: t, Spec: l.plan.Group(name), stopped: l.step.After.Group(name).Disconnected}

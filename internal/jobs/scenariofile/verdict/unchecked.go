@@ -82,7 +82,7 @@ func (l *Ledger) Unstarted() []string {
 // because it may have undone the others, and steps at the end would try only its result.
 func (l *Ledger) worstUntried(g *Group) *untriedChange {
 	changes := slices.DeleteFunc(slices.Clone(l.untried[g.Spec.Name]), func(c *untriedChange) bool {
-		return !c.applies || g.staysLockedOutAfter(c)
+		return !c.applies || l.staysLockedOutAfter(c, g)
 	})
 	if len(changes) == 0 {
 		return nil
