@@ -52,7 +52,7 @@ type behaviour struct {
 
 // file returns the scenario. Its last step gives the verdict, and those before it are samples.
 func (s *situation) file(samples int) string {
-	var nodes, subnets, clients, groups, measures, started []string
+	var nodes, subnets, clients, groups, measures, started, harmed []string
 	for i := range max(s.brokers, 1) {
 		nodes = append(nodes, fmt.Sprintf("kafka%d: {kind: kafka, cluster: main}", i+1))
 	}
@@ -63,6 +63,9 @@ func (s *situation) file(samples int) string {
 			name, calibrated, app, i >= len(calibratedApps()), subnetOf(name)))
 		groups = append(groups, name)
 		measures = append(measures, fmt.Sprintf(`%[1]s.kernel.attempts: "< 1000000", %[1]s.kernel.established: "< 1000000"`, subnetOf(name)))
+		if !slices.Contains(s.working, app) {
+			harmed = append(harmed, name+`.working: "< 100%"`)
+		}
 		if slices.Contains(s.working, app) || s.action != "" {
 			started = append(started, fmt.Sprintf("%s.working: %d", name, calibrated))
 		} else {
@@ -83,7 +86,7 @@ func (s *situation) file(samples int) string {
 		steps = append(steps, "{for: 10s}")
 	}
 	steps = append(steps, slices.Repeat([]string{"{for: 500ms, " + assert + "}"}, samples)...)
-	verdict := "{for: 4s}"
+	verdict := "{for: 4s, assert: {" + strings.Join(harmed, ", ") + "}}"
 	if len(s.working) == len(calibratedApps()) { // a busy machine may delay a request
 		verdict = fmt.Sprintf("{until: {working: %d}, timeout: 2m}", len(groups)*calibrated)
 	}

@@ -44,6 +44,8 @@ steps:
     certificate: {node: broker1, valid-for: 100ms}
     for: 100ms
   - {connect: sasl, until: {sasl.failed: 9}, assert: {mtls.connected: 9}}
+  - disconnect: mtls
+  - {connect: mtls, until: {mtls.failed: 9}}
 `
 
 func TestBrokersUseReplacedStoresWhenTheStepEnds(t *testing.T) {

@@ -119,7 +119,7 @@ func TestAScenarioRunsOnApacheKafka(t *testing.T) {
 func TestSetComparesValuesAndKeepsTheLabOfTheOneThatFails(t *testing.T) {
 	t.Parallel()
 	file := harness.WriteFile(t, t.TempDir(), "set.yaml", harness.ScenarioHeadWith("more")+"  - {connect: more, until: {waiting: 0}, assert: {refused: 0}}\n")
-	code, r := harness.RunScenarios(t, file, "--keep", "--set", "max.connections.per.ip.overrides=10.1.0.6:0", "--set", "max.connections.per.ip.overrides=10.1.0.6:1")
+	code, r := harness.RunScenarios(t, file, "--keep", "--set", "max.connections.per.ip.overrides=10.1.0.1:0", "--set", "max.connections.per.ip.overrides=10.1.0.1:1")
 	if code != 1 || len(r.Scenarios) != 2 || r.Scenarios[0].Outcome != "failed" || r.Scenarios[1].Outcome != "passed" || r.Scenarios[1].Lab != "" {
 		t.Errorf("run = exit %d %+v, want exit 1, a failure and a pass", code, r)
 	}

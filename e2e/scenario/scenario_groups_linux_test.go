@@ -50,7 +50,7 @@ func TestModelsAndLibrariesPresentTheCertificateThatTheyHadAtConnect(t *testing.
 	kit.Long(t, "it starts real libraries")
 	harness.NeedRealLibraries(t)
 	passesWith(t, `name: cert
-nodes: {b: {kind: broker, config: {listener.name.sasl_ssl.ssl.client.auth: required}}}
+nodes: {b: {kind: broker, config: {listener.name.ssl.ssl.client.auth: requested, listener.name.sasl_ssl.ssl.client.auth: required}}}
 subnets: {dc: {cidr: 10.1.0.0/24}}
 users: {alice: {}, bob: {}, carol: {}}
 topics: {t: {partitions: 1}}
@@ -72,6 +72,8 @@ steps:
     until: {uj.working: 1, ur.working: 1, late.working: 2, ej.attempts: ">= 4", er.attempts: ">= 4", rr.attempts: ">= 4"}
     timeout: 2m
     assert: {ej.records: 0, er.records: 0, rr.records: 0}
+  - disconnect: late
+  - {connect: late, for: 6s, assert: {late.working: 0}}
 `, nil, []string{"--real"})
 }
 
@@ -109,5 +111,7 @@ clients:
 steps:
   - {connect: a, until: {working: 1}, timeout: 2m}
   - password: {alice: other}
+  - disconnect: a
+  - {connect: a, until: {errors: "> 0", working: 0}, timeout: 2m}
 `, nil)
 }

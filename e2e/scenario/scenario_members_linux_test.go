@@ -44,7 +44,7 @@ steps:
   - {name: one has no partition, for: 2s, assert: {working: 5, rebalances: 0, errors: 0, a.delay.max: "< 3s", a.records: ["> 0", "<= 100"]}}
   - {connect: b, until: {b.working: 1}, timeout: 1m}
   - {disconnect: a, until: {b.working: 1, b.rebalances: ">= 1", b.records: "> 0"}, timeout: 2m}
-  - {kill: broker1, until: {b.working: 0}}
+  - {kill: broker1, until: {b.working: 0, p.working: 0}}
 `, keys("a"), keys("b"))
 		for _, target := range []string{"brokerlab", "kafka"} {
 			t.Run(target+" "+group, func(t *testing.T) {

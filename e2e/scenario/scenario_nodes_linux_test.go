@@ -14,18 +14,25 @@ nodes:
   broker1: {kind: broker, open-files: 200, config: {max.connections: 2, socket.listen.backlog.size: 4096}}
   job: {kind: exec, cmd: 'until rm end 2>/dev/null; do sleep 0.05; done; echo giving up; exit 3'}
 subnets: {dc: {cidr: 10.1.0.0/24}}
-clients:
-  pollers: {count: 4, behaviour: metadata, every: 50ms, reconnect: java}
-  leak: {count: 300}
-steps:
 `
+
+// nodesFile returns nodesHead with the steps, and with the groups that they connect.
+func nodesFile(steps string) string {
+	var groups []string
+	for _, group := range []string{"pollers: {count: 4, behaviour: metadata, every: 50ms, reconnect: java}", "leak: {count: 300}"} {
+		if name, _, _ := strings.Cut(group, ":"); strings.Contains(steps, "connect: "+name) {
+			groups = append(groups, group)
+		}
+	}
+	return nodesHead + "clients: {" + strings.Join(groups, ", ") + "}\nsteps:\n" + steps
+}
 
 const endJob = `  - {exec: {in: dc, cmd: 'touch $BROKERLAB_LAB_DIR/nodes/job/end'}, for: 300ms}` + "\n"
 
 //nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestAScenarioPausesReconfiguresAndAwaitsNodes(t *testing.T) {
 	harness.NeedIdleMachine(t)
-	file := harness.WriteFile(t, t.TempDir(), "nodes.yaml", strings.Replace(nodesHead, "  leak: {count: 300}\n", "", 1)+`  - {connect: pollers, until: {connected: 2}}
+	file := harness.WriteFile(t, t.TempDir(), "nodes.yaml", nodesFile(`  - {connect: pollers, until: {connected: 2}}
   - {pause: [broker1, job], for: 100ms, assert: {responses: 0}}
   - {restart: broker1, with: {config: {max.connections: 3}}, until: {connected: 3, broker.connections: 3}}
   - quota: {user: alice, producer_byte_rate: 5}
@@ -35,7 +42,7 @@ func TestAScenarioPausesReconfiguresAndAwaitsNodes(t *testing.T) {
 `+endJob+`  - {await: job, status: 3, output: giving up}
   - start: job
   - {pause: [broker1, job], for: 100ms, assert: {responses: 0}}
-`)
+`))
 	if code, r := harness.RunScenarios(t, file); code != 0 {
 		t.Errorf("run = exit %d, want 0: %+v", code, r)
 	}
@@ -57,7 +64,7 @@ func TestPausedAndEndedNodesGiveNoFalsePass(t *testing.T) {
 		{endJob + "  - {for: 2s}\n  - {await: job, status: 3}\n", "failed", "no step stopped it"},
 		{unlimited + "  - {connect: leak, until: {connected: 300}, timeout: 3s}\n", "failed", "ran out of file descriptors: open-files is 200"},
 	} {
-		_, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "nodes.yaml", nodesHead+c.steps))
+		_, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "nodes.yaml", nodesFile(c.steps)))
 		if s := r.Scenarios[0]; s.Outcome != c.outcome || !strings.Contains(s.Message, c.message) {
 			t.Errorf("%s= %s %q, want %s %q", c.steps, s.Outcome, s.Message, c.outcome, c.message)
 		}
@@ -93,6 +100,8 @@ steps:
   - {restart: broker1, with: {config: {super.users: "User:bob"}}}
   - acls: {add: [{principal: "User:alice", operation: WRITE, resource: "Topic:orders"}]}
     until: {records: ">= 2"}
+  - disconnect: apps
+  - {connect: apps, until: {records: ">= 2"}, assert: {denied: 0}}
 `)
 	if code, r := harness.RunScenarios(t, file); code != 0 {
 		t.Errorf("run = exit %d, want 0: %+v", code, r)
@@ -102,10 +111,10 @@ steps:
 //nolint:paralleltest // its steps expect traffic or a change within a short time
 func TestAwaitFailsForANodeThatFinishedLongBefore(t *testing.T) {
 	kit.Long(t, "it builds three labs")
-	head := strings.Replace(nodesHead, "exit 3", "exit 0", 1) + endJob
 	const wait, await = "  - {for: 1s, assert: {kernel.served: 0}}\n", "  - {await: job, status: 0}\n"
 	for steps, want := range map[string]string{wait + wait + await: "had ended earlier", wait + wait: "", wait + "  - restart: job\n" + endJob + await: ""} {
-		code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "nodes.yaml", head+steps))
+		text := strings.Replace(nodesFile(endJob+steps), "exit 3", "exit 0", 1)
+		code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "nodes.yaml", text))
 		if got := r.Scenarios[0].Message; (code == 0) != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("%s= exit %d with %q, want %q", steps, code, got, want)
 		}

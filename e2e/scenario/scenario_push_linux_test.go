@@ -33,6 +33,6 @@ steps:
     output: '^node 1 User:alice client-id asks 10.1.0.[78] .* linger.ms 7 long set .*client-id asks 10.1.0.[78] .* linger.ms 7 long set[^q]*$'
 `)
 	expectReal(t, 0, []string{"1 passed"}, pushed)
-	expectReal(t, 0, []string{"group asks will push nothing"}, file("", "true"))
+	expectReal(t, 2, []string{"group asks will push nothing"}, file("", "true"))
 	expectReal(t, 2, []string{"Invalid value maybe for configuration enable.config.push"}, file("", "maybe"))
 }

@@ -13,7 +13,7 @@ func TestKafkaAppliesASecurityConfigAtTheRestartThatFollowsIt(t *testing.T) {
 	harness.NeedKafka(t, "4.4.0")
 	harness.HoldJVMSlot(t)
 	file := harness.WriteFile(t, t.TempDir(), "mechanisms.yaml", `name: mechanisms
-nodes: {broker1: {kind: kafka}}
+nodes: {broker1: {kind: kafka, config: {metadata.log.max.record.bytes.between.snapshots: 1}}}
 subnets: {dc: {cidr: 10.1.0.0/24}}
 clients: {plain: {count: 2, listener: SASL_PLAINTEXT, user: alice, reconnect: java}}
 steps:

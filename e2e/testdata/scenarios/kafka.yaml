@@ -31,3 +31,5 @@ steps:
   - config: {broker1: {listener.name.ssl.max.connections: "", max.connections: 100}}
     until: {connected: 6}
     timeout: 2m
+  - disconnect: [writers, readers]
+  - {connect: [writers, readers], until: {writers.connected: 4, readers.denied: ">= 2"}, timeout: 2m}

@@ -35,3 +35,5 @@ steps:
   - acls: {add: [{principal: "User:bob", operation: READ, resource: "Group:g"}]}
     until: {working: 4}
     timeout: 2m
+  - disconnect: [jc, rc]
+  - {connect: [jp, jc, rp, rc], until: {working: 8}, timeout: 2m}

@@ -22,6 +22,7 @@ steps:
   - restart: broker1
     until: {working: 30}
     timeout: 2m
+  - {until: {working: 30}, timeout: 2m}
   - disconnect: [java, rdkafka, spread]
     assert: {working: 0, connections: 0, dc.kernel.established: 0}
   - connect: [rdkafka]

@@ -49,7 +49,8 @@ func (p *checker) doubtMemberProperties(c *topology.Clients) {
 		return
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.App.Properties)) {
-		if isMemberProperty(key) {
+		selectsConsumer := key == "group.protocol" && c.App.Java() // each protocol has its own implementation
+		if isMemberProperty(key) && !selectsConsumer {
 			p.doubt("%s: %s has no effect, because the consumers of %s do not join their group: add subscribe: true",
 				c.App.Places["properties."+key], key, c.Name)
 		}
