@@ -153,6 +153,8 @@ steps:
     until: {java.working: 100%%, java.records: ">= %d"}
     timeout: 3m
     assert: {idle.connected: 100%%, idle.dropped: 0, java.errors: 0}
+  - disconnect: [java, idle] # idle clients meet a pause only by connecting again
+  - {connect: idle, until: {idle.connected: 100%%}, timeout: 8m}
 `, c.kafka, quotedYAMLMap(environment), quotedYAMLMap(z.Configs),
 		applications, c.listener, everySeconds, c.compression, idle, everySeconds+4, 3*applications))
 	var r harness.ScenarioRun
@@ -234,6 +236,7 @@ steps:
   - {pause: kafka1, for: 40s}
   - resume: kafka1
   - {await: kafka1, status: 3, output: OutOfMemoryError, timeout: 2m}
+  - until: {connected: 0}
 `, 3*z.Proposal, z.RecordSizeBytes))
 	var r harness.ScenarioRun
 	status := harness.DecodeRun(t, &r, "run", "--wait", "no", file)
