@@ -137,7 +137,7 @@ func TestLongTheLibraryCountsTheAttemptsOfAShortJavaBackoff(t *testing.T) {
 			// The model makes about 1,000 attempts in that time.
 			code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", outsideLab+`nodes: {b: {kind: broker}}
 clients: {a: {count: 5, app: java-producer, topic: t, properties: {reconnect.backoff.ms: 50}}}
-steps: [`+afterWork+"{stop: b, for: 10s, assert: {"+metric+": '< 600'}}]"))
+steps: [`+afterWork+"{stop: b, for: 10s, assert: {"+metric+": '< 600'}}, {until: {working: 0}}]"))
 			if s := r.Scenarios[0]; code != 0 || s.Repeated == nil {
 				t.Errorf("run = exit %d, repeated for %v, want a pass with the library:\n%s", code, s.Repeated, s.Message)
 			}

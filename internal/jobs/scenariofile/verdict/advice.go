@@ -99,7 +99,7 @@ func (l *Ledger) expectedCondition(g *Group, prefix string) string {
 		return exclusion.condition
 	case l.isDenied(g):
 		return fmt.Sprintf(`until: {%s.denied: "> 0"}`, g.Spec.Name)
-	case g.isUnexpectedlyUnserved() && !l.mayStillBeServed(g):
+	case g.isUnexpectedlyUnserved() && !l.mayStillBeServed(g), l.hasRacedForSlots(g):
 		return l.expectUnserved(g)
 	}
 	return g.healthyCondition(prefix)
@@ -170,9 +170,10 @@ func (l *Ledger) mayStillBeServed(g *Group) bool {
 
 // census counts the groups that run at the end.
 type census struct {
-	connected int
-	hasApps   bool
-	startedIn map[int]int // how many groups each step has connected
+	connected  int
+	hasApps    bool
+	startedIn  map[int]int  // how many groups each step has connected
+	lacksSlots map[int]bool // by such a step: a limit may have kept some of their clients out, which nothing expects
 }
 
 // finalCensus returns the census of the latest reading. Each of thousands of groups may ask for it.
@@ -180,30 +181,43 @@ func (l *Ledger) finalCensus() *census {
 	if l.census != nil {
 		return l.census
 	}
-	l.census = &census{startedIn: map[int]int{}}
+	l.census = &census{startedIn: map[int]int{}, lacksSlots: map[int]bool{}}
 	for _, g := range l.Groups().Where(func(g *Group) bool { return !g.stopped }) {
 		l.census.connected += g.Connected
 		l.census.hasApps = l.census.hasApps || g.Spec.App != nil
 		l.census.startedIn[g.History.startedIn]++
+		if g.isUnexpectedlyUnserved() && !l.hasCauseBesideLimits(g) && !l.mayStillBeServed(g) {
+			l.census.lacksSlots[g.History.startedIn] = true
+		}
 	}
 	return l.census
 }
 
-// expectUnserved returns the keys of a step that expects the clients that a group lacks. Groups that connect together
-// race for the slots of a limit, and so do the connections of applications, so only the sum of those is known.
+// hasCauseBesideLimits reports whether a failed login or an outage explains a group's unserved clients.
+func (l *Ledger) hasCauseBesideLimits(g *Group) bool {
+	return g.History.LoginError != "" || l.plan.HasOutage(l.step.After, g.Spec)
+}
+
+// hasRacedForSlots reports whether a group has connected together with others, and a limit has kept some of them out.
+// Another run can give the slots to other groups, so only the sum of their clients is known.
+func (l *Ledger) hasRacedForSlots(g *Group) bool {
+	running := l.finalCensus()
+	step := g.History.startedIn
+	hasRivals := !g.stopped && running.startedIn[step] > 1
+	return hasRivals && running.lacksSlots[step] && !running.hasApps && !l.hasCauseBesideLimits(g)
+}
+
+// expectUnserved returns the keys of a step that expects the clients that a group lacks.
 func (l *Ledger) expectUnserved(g *Group) string {
 	served := g.Spec.Count - g.History.service.unserved
-	own := fmt.Sprintf("%s.%s: %d", g.Spec.Name, g.healthMetric(), served)
-	running := l.finalCensus()
-	hasRivals := !g.stopped && running.startedIn[g.History.startedIn] > 1
-	hasOwnCause := g.History.LoginError != "" || l.plan.HasOutage(l.step.After, g.Spec)
+	count := fmt.Sprintf("%s.%s: %d", g.Spec.Name, g.healthMetric(), served)
 	switch {
-	case g.Spec.App != nil && served > 0:
-		own = g.Spec.Name + `.working: "< 100%"`
-	case hasRivals && !hasOwnCause && !running.hasApps:
-		own = fmt.Sprintf("connected: %d", running.connected)
+	case g.Spec.App != nil && served > 0: // the connections of applications race too
+		count = g.Spec.Name + `.working: "< 100%"`
+	case l.hasRacedForSlots(g):
+		count = fmt.Sprintf("connected: %d", l.finalCensus().connected)
 	}
-	return "for: 3s, assert: {" + own + "}"
+	return "for: 3s, assert: {" + count + "}"
 }
 
 // expectEpisode returns the edit that expects an episode of harm, by a metric with its prefix.

@@ -34,7 +34,7 @@ func (l *Ledger) Unchecked() []string {
 		lines = append(lines, harm...)
 		awaitsOnlyCondition := change == nil || change.isMet()
 		switch {
-		case awaitsOnlyCondition && g.isUnexpectedlyUnserved(), change != nil && change.state() == awaitsRecovery && len(harm) > 0:
+		case awaitsOnlyCondition && (g.isUnexpectedlyUnserved() || l.hasRacedForSlots(g)), change != nil && change.state() == awaitsRecovery && len(harm) > 0:
 			continue // the remedy for that harm checks the group
 		case change != nil:
 			f.step = change.step
