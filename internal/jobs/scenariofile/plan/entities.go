@@ -34,7 +34,8 @@ func (p *checker) checkEntities() error {
 		isTarget := func(id identity) bool { return slices.Contains(bootstrapNodes(id.Clients), n.Name) }
 		isBalancer := n.Kind == topology.Exec && slices.ContainsFunc(e.groups, isTarget)
 		e.hasBalancer = e.hasBalancer || isBalancer
-		e.others = e.others || len(n.Expose) > 0 || n.Kind == topology.Exec && !isBalancer
+		mayBeClient := n.Kind == topology.Exec && !isBalancer
+		e.others = e.others || mayBeClient || len(n.Expose) > 0
 	}
 	e.others = e.others || p.RunsPrograms() || slices.ContainsFunc(e.groups, func(id identity) bool { return id.uncertain })
 	for i := range p.Steps {

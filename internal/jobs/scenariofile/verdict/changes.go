@@ -110,9 +110,9 @@ func (l *Ledger) noteReconnects(period *Group) {
 	}
 	isServed := period.GaveUp == 0 && period.established() > 0
 	for _, c := range l.untried[period.Spec.Name] {
-		hasOnlyNewConnections := c.wasLockedOut || period.Health.OldestAttempt.After(c.since)
+		hasOnlyNewConnections := isServed && (c.wasLockedOut || period.Health.OldestAttempt.After(c.since))
 		haveAllTried := c.hasBeenTriedByAll(period) && !l.plan.IsCutOff(l.step.After, period.Spec)
-		if len(c.needs.Brokers) > 0 && (isServed && hasOnlyNewConnections || haveAllTried) {
+		if len(c.needs.Brokers) > 0 && (hasOnlyNewConnections || haveAllTried) {
 			c.needs.Reconnects = false
 			c.awaitsLogin = c.awaitsLogin && (!haveAllTried || period.Opening > 0)
 		}

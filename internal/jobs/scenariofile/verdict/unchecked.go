@@ -33,8 +33,10 @@ func (l *Ledger) Unchecked() []string {
 		harm := slices.Concat(l.unexpectedHarm(g), l.unexpectedlyUnserved(g))
 		lines = append(lines, harm...)
 		awaitsOnlyCondition := change == nil || change.isMet()
+		getsCount := g.isUnexpectedlyUnserved() || l.hasRacedForSlots(g)
+		isHarmedByChange := change != nil && change.state() == awaitsRecovery && len(harm) > 0
 		switch {
-		case awaitsOnlyCondition && (g.isUnexpectedlyUnserved() || l.hasRacedForSlots(g)), change != nil && change.state() == awaitsRecovery && len(harm) > 0:
+		case awaitsOnlyCondition && getsCount, isHarmedByChange:
 			continue // the remedy for that harm checks the group
 		case change != nil:
 			f.step = change.step
