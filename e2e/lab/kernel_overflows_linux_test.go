@@ -88,7 +88,7 @@ clients:
 steps:
   - connect: wrong
     for: 4s
-    assert: {kernel.overflows: 0, attempts: "> 10"}
+    assert: {kernel.overflows: 0, attempts: "> 10", connected: 0}
 `
 	if code, r := harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "drops.yaml", lab)); code != 0 {
 		t.Errorf("run = exit %d, want 0: %+v", code, r)

@@ -28,7 +28,7 @@ clients: {apps: {count: 8, listener: SSL, user: alice, setup-timeout: 10m}}
 steps:
   - {exec: {in: dc, cmd: 'touch started; until [ -e ready ]; do sleep 0.1; done'}, timeout: 5m}
   - {connect: apps, until: {connected: %d, waiting: %d}, timeout: 2m}
-  - {exec: {in: dc, cmd: 'until [ -e seen ]; do sleep 0.1; done'}, timeout: 5m}
+  - {exec: {in: dc, cmd: 'until [ -e seen ]; do sleep 0.1; done'}, timeout: 5m, assert: {connected: %[2]d}}
 `
 
 // onTerminal runs a watch command on a pseudo-terminal until the test ends. screen returns its last complete picture on one line.
@@ -143,6 +143,8 @@ steps:
   - {connect: apps, until: {connected: 5, waiting: 4}}
   - {config: {broker1: {max.connections: 7}}, until: {connected: 7, waiting: 2}}
   - {for: 300ms, assert: {connected: 7, kernel.served.max: 7}}
+  - {disconnect: apps, until: {kernel.served: 0}}
+  - {connect: apps, until: {connected: 7, waiting: 2}}
 `)
 	if r := harness.Brokerlab(t, "run", file); r.Code != 0 {
 		t.Errorf("run = exit %d\n%s%s", r.Code, r.Stdout, r.Stderr)

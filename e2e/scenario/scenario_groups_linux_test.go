@@ -73,7 +73,7 @@ steps:
     timeout: 2m
     assert: {ej.records: 0, er.records: 0, rr.records: 0}
   - disconnect: late
-  - {connect: late, for: 6s, assert: {late.working: 0}}
+  - {connect: late, for: 6s, assert: {late.working: 0, ej.working: 0, er.working: 0, rr.working: 0}}
 `, nil, []string{"--real"})
 }
 
