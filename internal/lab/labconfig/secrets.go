@@ -12,17 +12,15 @@ import (
 )
 
 // WithoutSecrets returns a copy of a lab that has [configset.Hidden] for each secret. No rule recognizes every secret
-// in free text, so it also hides the text of plugins' configs, of variables and of a program's arguments. hasSecrets is
-// set if a password is stated, a config is hidden, or a variable or an argument looks like a secret.
-func WithoutSecrets(written *topology.Lab) (lab *topology.Lab, hasSecrets bool) {
+// in free text, so it also hides the text of plugins' configs, of variables and of a program's arguments.
+func WithoutSecrets(written *topology.Lab) *topology.Lab {
 	hide := func(value string, isSecret bool) string {
-		hasSecrets = hasSecrets || isSecret && value != ""
 		if value == "" || !isSecret && isNumberOrSwitch(value) {
 			return value
 		}
 		return configset.Hidden
 	}
-	lab = new(*written)
+	lab := new(*written)
 	lab.Users = slices.Clone(lab.Users)
 	for i := range lab.Users {
 		if u := &lab.Users[i]; lab.StatedPasswords[u.Name] {
@@ -48,7 +46,7 @@ func WithoutSecrets(written *topology.Lab) (lab *topology.Lab, hasSecrets bool) 
 			n.Cmd[k] = hide(words[k], mayHoldSecret(words[k-1], words[k]))
 		}
 	}
-	return lab, hasSecrets
+	return lab
 }
 
 // isPluginText reports whether a config has text that only a plugin or an identity provider gives a meaning.

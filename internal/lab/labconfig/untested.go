@@ -197,7 +197,7 @@ func (u *Untested) summary() string {
 		return ""
 	}
 	note := fmt.Sprintf("values of the config-file: %d replaced, %d not applied, %d accepted "+
-		"(lab validate --format json --hide-secrets lists them).",
+		"(lab validate --format json lists them).",
 		len(u.Replaced), len(u.NotApplied), len(u.Accepted))
 	if len(subjects) > 0 {
 		note += " The lab does not reproduce: " + strings.Join(subjects, ", ") + "."

@@ -19,7 +19,7 @@ func TestValidateWarnsOfAMisspelledConfig(t *testing.T) {
 	}
 }
 
-func TestValidateWarnsOfSecretsInItsJSONAndCanHideThem(t *testing.T) {
+func TestValidateHidesSecretsInItsJSONUnlessToldToShowThem(t *testing.T) {
 	validate := func(file string, flags ...string) (out, errs string) {
 		t.Helper()
 		code, out, errs := runWithStdin(t, "", append([]string{"lab", "validate", file, "--format", "json"}, flags...)...)
@@ -38,18 +38,14 @@ func TestValidateWarnsOfSecretsInItsJSONAndCanHideThem(t *testing.T) {
 		strings.Replace(fmt.Sprintf(broker, "broker.rack: a"), "{b:", "{x: {kind: exec, cmd: x, env: {DB_SECRET: MARKER, H: Bearer MARKER}}, b:", 1),
 	} {
 		file, _ := writeLabFile(t, text)
-		if out, errs := validate(file); !strings.Contains(out, "MARKER") || !strings.Contains(errs, "--hide-secrets") {
-			t.Errorf("without the flag: %s%s, want the secret and a warning for %s", out, errs, text)
+		if out, errs := validate(file, "--hide-secrets=false"); !strings.Contains(out, "MARKER") {
+			t.Errorf("--hide-secrets=false: %s%s, want the secret for %s", out, errs, text)
 		}
 		for _, path := range []string{file, filepath.Dir(file)} {
-			if out, errs := validate(path, "--hide-secrets"); strings.Contains(out+errs, "MARKER") || !strings.Contains(out, "12345") {
-				t.Errorf("with the flag: %s%s, want the limit and no secret for %s", out, errs, text)
+			if out, errs := validate(path); strings.Contains(out+errs, "MARKER") || !strings.Contains(out, "12345") {
+				t.Errorf("by default: %s%s, want the limit and no secret for %s", out, errs, text)
 			}
 		}
-	}
-	file, _ := writeLabFile(t, fmt.Sprintf(broker, "broker.rack: a"))
-	if _, errs := validate(file); strings.Contains(errs, "--hide-secrets") {
-		t.Errorf("a lab without secrets warns: %s", errs)
 	}
 }
 

@@ -35,8 +35,8 @@ func newLabValidate(env cli.Env) *cobra.Command {
 		Long: `Check lab files and scenario files without building anything. Root is not needed. A DIR stands for the lab files below it
 (*.yaml and *.yml); other YAML files are named as skipped.
 
-For one FILE, --format json --hide-secrets prints the lab with all defaults applied. For several files, a DIR or several values of a
-variable, it prints the lists files and skipped. Without --hide-secrets, that JSON has the files' passwords, and a warning says so.
+For one FILE, --format json prints the lab with all defaults applied. For several files, a DIR or several values of a
+variable, it prints the lists files and skipped. Secrets are hidden; --hide-secrets=false shows them.
 
 The config of each broker is checked too: an invalid value is an error, and a key that has no effect, such as a misspelled one,
 is a warning on standard error. So are the Kafka configs that the lab would not apply. ACLs without an authorizer are an
@@ -56,7 +56,7 @@ Exit status: 0 if all files are valid, 2 if one is not.`,
 	}
 	c.Flags().StringArrayVar(&o.vars, "var", nil,
 		"set a variable of the files, as `NAME=VALUE`; repeat a name to check each of its values")
-	c.Flags().BoolVar(&o.hideSecrets, "hide-secrets", false,
+	c.Flags().BoolVar(&o.hideSecrets, "hide-secrets", true,
 		"with --format json: print [hidden] in place of secrets, and of free text that could be one")
 	cli.AddFormat(c, &o.format)
 	return c
@@ -104,13 +104,13 @@ func (o *validateOptions) run(env cli.Env, paths []string) error {
 	var problems []string
 	for i := range variants {
 		file := validate(env, &variants[i])
+		if o.hideSecrets && file.Lab != nil {
+			file.Lab.Lab = labconfig.WithoutSecrets(file.Lab.Lab)
+		}
 		result.Files = append(result.Files, file)
 		if !file.Valid {
 			problems = append(problems, file.Error)
 		}
-	}
-	if o.format == cli.FormatJSON {
-		o.guardSecrets(env, result.Files)
 	}
 	switch {
 	case o.format != cli.FormatJSON:
@@ -124,22 +124,6 @@ func (o *validateOptions) run(env cli.Env, paths []string) error {
 		return fmt.Errorf("lab file cannot be used:\n%s", strings.Join(problems, "\n"))
 	}
 	return err
-}
-
-// guardSecrets hides the secrets of the files' labs, or warns that they will be printed.
-func (o *validateOptions) guardSecrets(env cli.Env, files []validatedFile) {
-	for _, file := range files {
-		if file.Lab == nil {
-			continue
-		}
-		hidden, hasSecrets := labconfig.WithoutSecrets(file.Lab.Lab)
-		if o.hideSecrets {
-			file.Lab.Lab = hidden
-		} else if hasSecrets {
-			printWarnings(env, []string{file.title +
-				": the JSON has values that look like secrets: add --hide-secrets to leave them out"})
-		}
-	}
 }
 
 // validate checks one file, and prints its warnings.
