@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"strings"
 	"sync"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/requestlog"
 	"github.com/brokerlab/brokerlab/netlab/internal/endpoint"
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/netns"
@@ -145,6 +147,12 @@ func (n *Node) Status(ctx context.Context) (NodeStatus, error) {
 
 // LogPath returns the path of the file that collects the output of the node's program across restarts.
 func (n *Node) LogPath() string { return n.lab.dir.path("nodes", n.Name, "log") }
+
+// LogForReport returns the node's log without Kafka's request log, which holds credentials.
+func (n *Node) LogForReport() (string, error) {
+	text, err := os.ReadFile(n.LogPath())
+	return requestlog.Remove(string(text)), err
+}
 
 // AllListeners returns a broker's configured listeners, followed by one for each exposed port.
 func (n *Node) AllListeners() []topology.Listener { return endpoint.Listeners(&n.Node) }

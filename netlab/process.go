@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/base/rootless"
+	"github.com/brokerlab/brokerlab/internal/kafka/requestlog"
 	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -349,7 +350,7 @@ func formatTail(text []byte, label string) string {
 	if len(text) == 0 {
 		return ""
 	}
-	tail := string(text[max(0, len(text)-maxBytes):])
+	tail := requestlog.Remove(string(text[max(0, len(text)-maxBytes):]))
 	lines := strings.Split(strings.TrimSpace(tail), "\n")
 	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(line, "\tat ") })
 	first := max(0, len(lines)-maxLines)

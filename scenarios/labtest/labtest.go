@@ -160,8 +160,8 @@ func (l *Lab) remove(name string) {
 func (l *Lab) logNodes() {
 	const maxLines = 10 // more would bury the test's own message
 	for _, n := range l.Nodes() {
-		text, _ := os.ReadFile(n.LogPath()) // a node that never started has no log
-		lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+		text, _ := n.LogForReport() // a node that never started has no log
+		lines := strings.Split(strings.TrimSpace(text), "\n")
 		isOfListing := func(line string) bool { return strings.Contains(line, `msg="listed connections"`) }
 		lines = slices.DeleteFunc(lines, isOfListing) // a test that polls Connections has many
 		l.tb.Logf("end of the log of %s:\n%s", n.Name, strings.Join(lines[max(len(lines)-maxLines, 0):], "\n"))

@@ -121,8 +121,8 @@ func (s *Stage) writeEvidence(dir string) error {
 	}
 	for _, n := range s.lab.Nodes() { // a cluster's shared engine, or the Kafka nodes behind its proxy brokers
 		if n.Kind == topology.Engine || s.lab.Topology().Behind(&n.Node) {
-			text, err := os.ReadFile(n.LogPath())
-			write(n.Name+".log", text, err)
+			text, err := n.LogForReport()
+			write(n.Name+".log", []byte(text), err)
 		}
 	}
 	if s.capture != nil {
@@ -160,8 +160,8 @@ func (s *Stage) writeBrokerEvidence(
 		writeJSON(fileName(kernelFile), kernelCounts, kernelErr)
 		cancel()
 	}
-	text, err = os.ReadFile(s.node.LogPath())
-	write(fileName(logFile), text, err)
+	log, err := s.node.LogForReport()
+	write(fileName(logFile), []byte(log), err)
 	text, err = withoutSecrets(filepath.Join(filepath.Dir(s.node.LogPath()), propertiesFile))
 	write(fileName(propertiesFile), text, err)
 }

@@ -174,13 +174,13 @@ func (s *Stage) keptLabName() string {
 // printLogs adds the end of each node's log to the output of a failed spec, and passes the whole logs to the diagnosis.
 func (s *Stage) printLogs() {
 	for _, n := range s.lab.Nodes() {
-		text, err := os.ReadFile(n.LogPath())
+		text, err := n.LogForReport()
 		if err != nil {
 			continue
 		}
-		s.diagnosis.logs.Write(text)
+		s.diagnosis.logs.WriteString(text)
 		const maxLines = 25 // more would bury the spec's own message
-		lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+		lines := strings.Split(strings.TrimSpace(text), "\n")
 		if len(lines) > maxLines {
 			lines = append([]string{"…"}, lines[len(lines)-maxLines:]...)
 		}

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/kafka/requestlog"
 )
 
 // logFile is a regular file that a process writes its log to.
@@ -132,7 +133,7 @@ func (f *logFile) tail() []string {
 	from := max(0, f.size()-maxBytes)
 	text, _ := io.ReadAll(io.NewSectionReader(f.file, from, maxBytes)) // what could be read is shown
 	var lines []string
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(requestlog.Remove(string(text))) {
 		if strings.TrimSpace(line) != "" && !stackFrame.MatchString(line) {
 			lines = append(lines, line)
 		}

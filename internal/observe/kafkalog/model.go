@@ -13,17 +13,18 @@ import (
 	"cmp"
 	"net/netip"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/requestlog"
 	"github.com/brokerlab/brokerlab/internal/observe/snapshot"
 )
 
 // Names in Kafka's logs.
 const (
 	AuthorizerLogger = "kafka.authorizer.logger"
-	RequestLogger    = "kafka.request.logger"
+	RequestLogger    = requestlog.Logger
 	AnyTopic         = "hardcode" // InitProducerId asks whether a client may write to any topic; with ZooKeeper, Topic:UNKNOWN:NONE
 
 	authorizerMark = "Principal = "
-	requestMark    = "Completed request:"
+	requestMark    = requestlog.Mark
 )
 
 // The limits of [Read].

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/base/wait"
+	"github.com/brokerlab/brokerlab/internal/kafka/requestlog"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -39,7 +40,7 @@ func (l Log) Tail() string {
 	}
 	defer f.Close()                                                                          //nolint:errcheck // only read
 	text, _ := io.ReadAll(io.NewSectionReader(f, max(l.From, l.End()-mostBytes), mostBytes)) // what could be read is shown
-	lines := strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' || r == '\r' })
+	lines := strings.FieldsFunc(requestlog.Remove(string(text)), func(r rune) bool { return r == '\n' || r == '\r' })
 	return report.Clean(strings.Join(append([]string{""}, lines[max(len(lines)-mostLines, 0):]...), "\n| "))
 }
 
