@@ -191,9 +191,18 @@ func fleetSecret(t *testing.T) map[string]string {
 func TestTheManifestsFindALimitFromTwoWorkersWhateverStartsFirst(t *testing.T) {
 	harness.NeedIdleMachine(t)
 	c := newPodCluster(t)
-	c.startPod([]string{"--env", "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://10.87.0.1:9092", "--env", "KAFKA_MAX_CONNECTIONS=600"},
-		[]string{"broker", "--from-env"})
-	c.data["target"] = map[string]string{"bootstrap-server": "10.87.0.1:9092", "client.properties": "security.protocol=PLAINTEXT\n"}
+	const login = "org.apache.kafka.common.security.plain.PlainLoginModule required "
+	c.startPod([]string{
+		"--env", "KAFKA_LISTENERS=CLIENTS://10.87.0.1:9092", "--env", "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=CLIENTS:SASL_PLAINTEXT",
+		"--env", "KAFKA_INTER_BROKER_LISTENER_NAME=CLIENTS", "--env", "KAFKA_SASL_MECHANISM_INTER_BROKER_PROTOCOL=PLAIN",
+		"--env", "KAFKA_SASL_ENABLED_MECHANISMS=PLAIN", "--env", "KAFKA_MAX_CONNECTIONS=600",
+		"--env", "KAFKA_LISTENER_NAME_CLIENTS_PLAIN_SASL_JAAS_CONFIG=" + login + `user_till="s3cret";`,
+	}, []string{"broker", "--from-env"})
+	c.data["target"] = map[string]string{
+		"bootstrap-server": "10.87.0.1:9092",
+		"client.properties": "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n" +
+			"sasl.jaas.config=" + login + `username="till" password="s3cret";`,
+	}
 	c.data["fleet"] = fleetSecret(t)
 
 	job := c.start("bench-connections", "--format=json")

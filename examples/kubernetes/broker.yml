@@ -1,6 +1,6 @@
 # Kubernetes manifests for a connection benchmark from many pods. docs/containers.md has the steps.
 #
-# This broker holds only the workers' topic. That topic carries the credentials of the cluster under test, so the broker
+# This broker holds only the workers' topic. Whoever can write to that topic commands the workers, so the broker
 # has TLS, a login and ACLs. It needs the Secret "fleet", with the keys password, tls.crt and tls.key.
 apiVersion: v1
 kind: Service

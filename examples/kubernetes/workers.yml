@@ -1,4 +1,5 @@
 # The workers open the benchmark's connections. Each pod has one address, and so about 28,000 ports for each broker.
+# They read the credentials for the cluster under test from the Secret "target", as the Job does.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: fleet-client}
@@ -40,15 +41,19 @@ spec:
           image: localhost/brokerlab:latest
           imagePullPolicy: IfNotPresent
           args: [fleet, worker, "--bootstrap-server=fleet-broker:9093", --command-config=/etc/fleet/client.properties,
-            --topic=fleet, --wait=10m]
+            --topic=fleet, --wait=10m, --brokers-config=/etc/target/client.properties]
           resources: # without a CPU limit, whose pauses would count as the broker's latency
             requests: {cpu: 500m, memory: 512Mi}
-          volumeMounts: [{name: fleet, mountPath: /etc/fleet, readOnly: true}]
+          volumeMounts:
+            - {name: fleet, mountPath: /etc/fleet, readOnly: true}
+            - {name: target, mountPath: /etc/target, readOnly: true}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
       volumes:
+        - name: target
+          secret: {secretName: target}
         - name: fleet
           projected:
             sources:

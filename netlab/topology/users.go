@@ -69,7 +69,10 @@ func (r *resolver) resolveUsers(f *File, userFile string) (_ []User, statedPassw
 	return resolved, statedPasswords
 }
 
-// resolveUser validates one user. The password defaults to NAME-secret.
+// DefaultPassword returns the password that a lab makes up for a user, if no file states one.
+func DefaultPassword(user string) string { return user + "-secret" }
+
+// resolveUser validates one user.
 func (r *resolver) resolveUser(path, name string, u FileUser) User {
 	if !ValidUserName(name) {
 		r.errorAt(
@@ -80,7 +83,7 @@ func (r *resolver) resolveUser(path, name string, u FileUser) User {
 	if u.Login != "" && !ValidLogin(u.Login) {
 		r.errorAt(path+".login", "login %.100q: want at most %d bytes and no control characters", u.Login, maxLogin)
 	}
-	password := cmp.Or(u.Password, name+"-secret")
+	password := cmp.Or(u.Password, DefaultPassword(name))
 	if strings.ContainsFunc(password, func(c rune) bool { return c < ' ' }) {
 		r.errorAt(path+".password", "the password has control characters")
 	}

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(workerEnv) != "" {
 		err := fleet.Serve(context.Background(), os.Stdin, os.Stdout, func(s fleet.SourceSpec) (fleet.Source, error) {
 			return fleet.Loopback(s.Prefix), nil
-		})
+		}, nil)
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)

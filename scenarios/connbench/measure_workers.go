@@ -91,6 +91,9 @@ func (r *run) assignWorkers(ctx context.Context) error {
 		}
 		r.result.Workers = append(r.result.Workers, w)
 	}
+	if err := r.checkWorkerCredentials(); err != nil {
+		return err
+	}
 	r.result.Load.Remote = true
 	r.result.Load.Processes = len(names)
 	r.noteUnknown("CPU usage of the clients over time: workers report it once for each step")

@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(workerEnv) != "" {
 		err := fleet.Serve(context.Background(), os.Stdin, os.Stdout, func(s fleet.SourceSpec) (fleet.Source, error) {
 			return fleet.Loopback(s.Prefix), nil
-		})
+		}, nil)
 		if err != nil {
 			panic(err)
 		}
@@ -404,7 +404,7 @@ func TestAShortageKeepsItsKindOnTheWayFromAWorker(t *testing.T) {
 		return limitedSource{err: os.NewSyscallError("socket", syscall.EMFILE), lastPort: 10}, nil
 	}
 	served := make(chan error, 1)
-	go func() { served <- fleet.Serve(t.Context(), commands, responses, resolve) }()
+	go func() { served <- fleet.Serve(t.Context(), commands, responses, resolve, nil) }()
 	w := fleet.NewWorkers(fleet.Pipe{In: toWorker, Out: fromWorker, Wait: func(context.Context) error { return <-served }})
 	add := func(count int) error {
 		group := fleet.Group{Count: count, Target: netip.MustParseAddrPort("127.0.0.1:1"), Protocol: fleet.Plaintext}

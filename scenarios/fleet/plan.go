@@ -134,6 +134,10 @@ type Group struct {
 	Username  string `json:"username,omitempty"`
 	Password  string `json:"password,omitempty"`
 	Mechanism string `json:"mechanism,omitempty"`
+	// OwnCredentials asks a worker for its own login, and OwnCertificate also for its own client certificate. [Workers]
+	// sets them in place of the credentials that it keeps out of a public [Pipe].
+	OwnCredentials bool `json:"ownCredentials,omitempty"`
+	OwnCertificate bool `json:"ownCertificate,omitempty"`
 	// TokenLifetime is how long each OAUTHBEARER token is valid. It defaults to one hour.
 	TokenLifetime time.Duration `json:"tokenLifetime,omitempty"`
 	// SkipSASL sends Metadata in place of SaslHandshake, like a client that does not know that its listener requires

@@ -27,7 +27,7 @@ import (
 // arguments.
 type command struct {
 	// Op is one of "open", "stop", "churn", "stats", "records", "failures", "close", "latencies", "handshakes", "call",
-	// "population", "activity", "status" and "progress".
+	// "population", "activity", "status", "progress" and "credentials".
 	Op   string `json:"op"`
 	Plan *Plan  `json:"plan,omitempty"`
 	How  How    `json:"how,omitempty"`
@@ -77,9 +77,11 @@ const progressInterval = 200 * time.Millisecond
 
 // Serve is the main loop of a worker process. It executes the commands that it reads from the reader, and writes the
 // responses to the writer. When the input ends, it closes its clients and returns. The resolve function creates a
-// source from its description.
-func Serve(ctx context.Context, in io.Reader, out io.Writer, resolve func(SourceSpec) (Source, error)) error {
-	s := &workerServer{resolve: resolve, encoder: json.NewEncoder(out)}
+// source from its description. credentials is nil if the worker has none of its own.
+func Serve(
+	ctx context.Context, in io.Reader, out io.Writer, resolve func(SourceSpec) (Source, error), credentials Credentials,
+) error {
+	s := &workerServer{resolve: resolve, credentials: credentials, encoder: json.NewEncoder(out)}
 	defer func() {
 		if s.fleet != nil {
 			_ = s.fleet.Close() // the input has ended, so there is no response that could carry the error
@@ -114,9 +116,10 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer, resolve func(Source
 
 // workerServer holds the state of a worker process.
 type workerServer struct {
-	fleet   *Fleet // nil until the first plan or cohort arrives
-	resolve func(SourceSpec) (Source, error)
-	encoder *json.Encoder
+	fleet       *Fleet // nil until the first plan or cohort arrives
+	resolve     func(SourceSpec) (Source, error)
+	credentials Credentials
+	encoder     *json.Encoder
 
 	population *Population // nil until the first cohort arrives
 	watchdog   *watchdog   // nil until the first "status" command
@@ -167,6 +170,9 @@ func (s *workerServer) execute(cmd *receivedCommand, resp *workerResponse) (err 
 		resp.Status, err = s.watchdog.takeStatus()
 		return err
 	}
+	if cmd.Op == opCredentials {
+		return s.addCredentials(cmd.ctx, cmd.Plan)
+	}
 	if cmd.Op == "open" {
 		return s.open(cmd.ctx, cmd.Plan, resp)
 	}
@@ -210,8 +216,8 @@ func (s *workerServer) execute(cmd *receivedCommand, resp *workerResponse) (err 
 // open opens the plan's clients, and sends progress reports meanwhile. It creates the fleet if there is none. If a
 // "stop" command cancels ctx, open returns no error.
 func (s *workerServer) open(ctx context.Context, plan *Plan, resp *workerResponse) error {
-	if plan == nil {
-		return errors.New("no plan to open")
+	if err := s.addCredentials(ctx, plan); err != nil {
+		return err
 	}
 	if err := s.resolveSources(plan); err != nil {
 		return err
@@ -285,6 +291,9 @@ type Pipe struct {
 	Out  io.Reader                   // carries the worker's responses
 	Wait func(context.Context) error // waits until the worker has exited
 	PID  int                         // the process ID if the worker runs on this machine, or else 0
+
+	// Public says that others can read the pipe. No password or private key goes through it, unless a lab made it up.
+	Public bool
 }
 
 // NewWorkers returns a controller for the worker processes behind pipes, which must have no clients yet.
@@ -342,7 +351,14 @@ func (w *worker) roundTrip(cmd *command, resp *workerResponse, onProgress func(P
 	if w.lost != nil {
 		return w.lost
 	}
-	if cmd.Plan != nil {
+	if w.Public {
+		public, err := cmd.withoutCredentials()
+		if err != nil {
+			return err
+		}
+		cmd = public
+	}
+	if cmd.Op == "open" {
 		w.clients += cmd.Plan.Connections()
 	}
 	sent := time.Now()

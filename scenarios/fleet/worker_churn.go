@@ -22,6 +22,9 @@ func (s *workerServer) churn(cmd *receivedCommand) error {
 	if cmd.Churn == nil {
 		return errors.New("no churn to begin")
 	}
+	if err := s.addCredentials(cmd.ctx, &cmd.Churn.Plan); err != nil {
+		return err
+	}
 	if err := s.resolveSources(&cmd.Churn.Plan); err != nil {
 		return err
 	}

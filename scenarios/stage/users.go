@@ -54,7 +54,7 @@ func (s *Stage) scramMechanism(user string) string {
 func (s *Stage) password(user string) string {
 	GinkgoHelper()
 	if s.scramMechanism(user) != "" {
-		return user + "-secret"
+		return topology.DefaultPassword(user)
 	}
 	account := s.labUser(user)
 	if account == nil {

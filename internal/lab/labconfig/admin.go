@@ -28,7 +28,7 @@ const (
 // credentials.
 func WithAdmin(written *topology.Lab) *topology.Lab {
 	lab := netlab.Localize(written)
-	admin := topology.User{Name: AdminUser, Password: AdminUser + "-secret"}
+	admin := topology.User{Name: AdminUser, Password: topology.DefaultPassword(AdminUser)}
 	for _, name := range lab.ClientBrokers() {
 		n := lab.NodeNamed(name)
 		if !needsAdmin(n) {

@@ -140,21 +140,29 @@ func LoadClient(stderr io.Writer, servers, file string) (seeds []string, config 
 	if seeds, err = ParseBootstrap(servers); err != nil {
 		return nil, nil, err
 	}
+	if config, err = LoadConfig(stderr, file); err != nil {
+		return nil, nil, err
+	}
+	return seeds, config, nil
+}
+
+// LoadConfig reads a client.properties file, and prints its warnings. Without a file, the client uses PLAINTEXT.
+func LoadConfig(stderr io.Writer, file string) (config *admin.ClientConfig, err error) {
 	if file == "" {
 		config, err = admin.NewClientConfig(nil)
 	} else {
 		config, err = admin.LoadClientConfig(file)
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	for _, w := range config.Warnings {
 		if _, err = fmt.Fprintf(stderr, "brokerlab: %s: %s\n", file, w); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
 	config.Options = append(config.Options, dialOptions(config.Security.TLS)...)
-	return seeds, config, nil
+	return config, nil
 }
 
 // Call bounds the time of f.

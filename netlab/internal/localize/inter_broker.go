@@ -86,7 +86,7 @@ func (n *node) setInterBrokerLogin(l topology.Listener) {
 	if n.isOverridden(key) || hasOwnHandler {
 		return
 	}
-	user := topology.User{Name: NodeUser, Password: NodeUser + "-secret"}
+	user := topology.User{Name: NodeUser, Password: topology.DefaultPassword(NodeUser)}
 	module := n.Config[key]
 	options := fmt.Sprintf(" username=%q password=%q", user.Name, user.Password)
 	switch {

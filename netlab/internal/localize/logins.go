@@ -74,7 +74,7 @@ const plainHandler = "plain.sasl.server.callback.handler.class"
 
 // hasOwnPassword reports whether a user has a password from the lab file, or from a config-file.
 func (n *node) hasOwnPassword(u topology.User) bool {
-	return n.lab.StatedPasswords[u.Name] || u.Password != u.Name+"-secret"
+	return n.lab.StatedPasswords[u.Name] || u.Password != topology.DefaultPassword(u.Name)
 }
 
 // takePasswords gives the lab's users the file's passwords, unless the lab file states others.

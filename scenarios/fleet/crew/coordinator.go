@@ -209,7 +209,7 @@ func (c *Coordinator) Give(ctx context.Context, n int) (shares *fleet.Workers, h
 		}
 		pipes = append(pipes, fleet.Pipe{
 			Name: fmt.Sprintf("assignment %d of %d (worker %s)", a.number, n, a.workerName),
-			In:   &commandWriter{in}, Out: a.responses, Wait: a.wait,
+			In:   &commandWriter{in}, Out: a.responses, Wait: a.wait, Public: true,
 		})
 		holders = append(holders, a.workerName)
 	}

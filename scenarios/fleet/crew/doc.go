@@ -20,5 +20,6 @@
 // is being measured.
 //
 // Other records in the topics are logged and ignored. Protect the topic with ACLs: anyone who can write to it can make
-// the workers connect anywhere, and anyone who can read it sees the credentials of the fleet's clients.
+// the workers connect anywhere. The topic carries no password or private key, unless a lab made it up: each worker has
+// its own ([Options.Credentials]).
 package crew

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/internal/base/wait"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // Options holds the settings that workers and coordinators have in common.
@@ -26,6 +27,8 @@ type Options struct {
 	Name string
 	// Say, unless nil, is called with each log line. It may be called from several goroutines.
 	Say func(string)
+	// Credentials, unless nil, gives a worker's clients their login and certificate. A coordinator does not use it.
+	Credentials fleet.Credentials
 }
 
 // Partitions is the number of partitions with which the topic is created. A run can have one assignment per partition.

@@ -194,7 +194,7 @@ func (w *worker) handleOffer(ctx context.Context, msg *message) {
 		responses.ctx = serveCtx
 		endMsg := responses.template
 		endMsg.kind = kindEnd
-		serveErr := fleet.Serve(serveCtx, commands, responses, w.resolve)
+		serveErr := fleet.Serve(serveCtx, commands, responses, w.resolve, w.Credentials)
 		if reason := cmp.Or(context.Cause(serveCtx), serveErr); reason != nil {
 			endMsg.value = []byte(reason.Error())
 		}

@@ -40,8 +40,8 @@ func NewFleet(env cli.Env) *cobra.Command {
 		Long: `Run thousands of clients from several machines. A coordinator (fleet run) assigns clients to workers (fleet worker) through a
 topic in any Kafka cluster, and collects their results. See docs/scale.md.
 
-Protect the topic with ACLs: anyone who can write to it can make the workers connect anywhere, and anyone who can read it sees
-the clients' credentials. Workers and the coordinator need CREATE, DESCRIBE, READ and WRITE on the topics TOPIC and
+Protect the topic with ACLs: anyone who can write to it can make the workers connect anywhere. The topic carries no
+credentials: each worker reads its own. Workers and the coordinator need CREATE, DESCRIBE, READ and WRITE on the topics TOPIC and
 TOPIC-reports, and READ on the groups TOPIC-workers and TOPIC-coordinator. More than 12 workers also need ALTER on TOPIC.`,
 		Example: fleetExample,
 		Args:    cobra.NoArgs,

@@ -76,7 +76,7 @@ start.`,
 	f.IntVar(&o.workers, "workers", 1, "`number` of workers to wait for")
 	f.DurationVar(&o.wait, "wait", time.Minute, "how long to wait for workers, and for the end of another run")
 	f.StringVar(&o.target, "brokers", "", "`host:port` of the brokers to connect to, separated by commas")
-	f.StringVar(&o.targetConfig, "brokers-config", "", "client.properties `file` with the clients' TLS and SASL settings")
+	f.StringVar(&o.targetConfig, "brokers-config", "", "client.properties `file` with the clients' TLS and SASL settings; each worker needs its own for a login or a key store")
 	cli.Alias(c, "brokers", "target", "")
 	cli.Alias(c, "brokers-config", "target-config", "")
 	f.IntVar(&o.connections, "connections", 100, "total `number` of clients")
@@ -234,6 +234,9 @@ func (o *fleetRunOptions) runPlan(ctx context.Context, options crew.Options, pla
 		return nil, err
 	}
 	defer workers.Close() //nolint:errcheck,contextcheck // a worker that does not exit is reported as lost; Close has its own timeout
+	if err = workers.CheckCredentials(plan.Groups); err != nil {
+		return nil, err
+	}
 	plans := crew.Split(plan, assignments)
 	result := &jsonFleet{Topic: o.topic, Connections: o.connections, Outcomes: map[fleet.Outcome]int{}, LostShares: []jsonLostShare{}, Problems: []string{}}
 	addProblems := func(err error) {

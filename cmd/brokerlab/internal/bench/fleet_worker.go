@@ -13,7 +13,9 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
 	"github.com/brokerlab/brokerlab/internal/base/wait"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab/netns"
+	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
@@ -31,7 +33,7 @@ func NewFleetWorker(env cli.Env) *cobra.Command {
 			defer namespaces.close()
 			stopReleasingMemory := memory.Watch(c.Context(), memory.Clients)
 			defer stopReleasingMemory()
-			return fleet.Serve(c.Context(), env.Stdin, env.Stdout, namespaces.resolve)
+			return fleet.Serve(c.Context(), env.Stdin, env.Stdout, namespaces.resolve, nil)
 		},
 	}
 }
@@ -40,6 +42,7 @@ func NewFleetWorker(env cli.Env) *cobra.Command {
 func newFleetTopicWorker(env cli.Env) *cobra.Command {
 	var o topicOptions
 	var patience time.Duration
+	var brokersConfig string
 	c := &cobra.Command{
 		Use:   "worker --bootstrap-server host:port --topic TOPIC",
 		Short: "Run the clients that a coordinator assigns through a topic",
@@ -47,13 +50,16 @@ func newFleetTopicWorker(env cli.Env) *cobra.Command {
 clients, and report the results. The worker serves one run after another until it is interrupted. It receives assignments as a
 member of a consumer group. The topic's cluster need not be the one that the clients connect to.
 
+No password or private key is sent through the topic. If the clients need one, give the worker its own with
+--brokers-config. It is used only with that file's protocol and mechanism, and for brokers that its trust store accepts.
+
 The worker closes its clients when the run ends, when the coordinator is gone, or when the topic has been unreachable for 30
 seconds. It logs the start and end of each assignment.
 
 Exit status: 0 interrupted; 1 the topic could not be reached within --wait. After startup the worker logs the error and reconnects.`,
 		Example: `  brokerlab fleet worker --bootstrap-server localhost:9092 --topic fleet
   brokerlab fleet worker --bootstrap-server kafka:9093 --command-config worker.properties \
-      --topic fleet --name rack7`,
+      --topic fleet --name rack7 --brokers-config client.properties`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var mu sync.Mutex // guards standard output
@@ -65,6 +71,13 @@ Exit status: 0 interrupted; 1 the topic could not be reached within --wait. Afte
 			})
 			if err != nil {
 				return err
+			}
+			if brokersConfig != "" {
+				config, loadErr := target.LoadConfig(env.Stderr, brokersConfig)
+				if loadErr != nil {
+					return loadErr
+				}
+				options.Credentials = (&connbench.WorkerCredentials{Config: config}).Fill
 			}
 			var namespaces namespaceCache
 			defer namespaces.close()
@@ -82,6 +95,7 @@ Exit status: 0 interrupted; 1 the topic could not be reached within --wait. Afte
 		},
 	}
 	o.addFlags(c)
+	c.Flags().StringVar(&brokersConfig, "brokers-config", "", "client.properties `file` with the login and key store of this worker's clients")
 	c.Flags().DurationVar(&patience, "wait", 0, "how long to keep trying if the topic's cluster is unreachable at startup, or closes connections")
 	return c
 }

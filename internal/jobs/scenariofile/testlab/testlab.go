@@ -67,7 +67,7 @@ func withName(text []byte) []byte {
 func addAdminIfNone(lab *topology.Lab) {
 	const name = "admin"
 	if !slices.ContainsFunc(lab.Users, func(u topology.User) bool { return u.Name == name || u.Login == name }) {
-		lab.Users = append(lab.Users, topology.User{Name: name, Password: name + "-secret"})
+		lab.Users = append(lab.Users, topology.User{Name: name, Password: topology.DefaultPassword(name)})
 	}
 }
 
