@@ -134,7 +134,7 @@ func expectSuggestedStepsPass(t *testing.T, text string, count int) {
 	if code != 2 || len(steps) != count {
 		t.Fatalf("run = exit %d with unchecked %q, want exit 2 and %d steps", code, unchecked, count)
 	}
-	text += "  - " + strings.Join(steps, "\n  - ") + "\n"
+	text += "  - " + strings.Join(steps, "\n  - ") + "\n  - {for: 1s}\n" // as if the steps were slower
 	if code, r = harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", text)); code != 0 {
 		t.Errorf("with %q, run = exit %d, want 0: %s", steps, code, r.Scenarios[0].Message)
 	}

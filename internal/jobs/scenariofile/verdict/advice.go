@@ -162,7 +162,7 @@ func (g *Group) awaitRecovery(prefix string) string {
 // mayStillBeServed reports whether the unserved clients of a group may only need more time: they are recovering from a
 // fault, or a connection rate holds them back.
 func (l *Ledger) mayStillBeServed(g *Group) bool {
-	isRetrying := g.GaveUp == 0 && g.History.LoginError == "" && !l.isDenied(g)
+	isRetrying := g.GaveUp == 0 && !l.isRejected(g)
 	isRecovering := g.History.Served && l.awaitsFaultRecovery(g) && !l.plan.HasOutage(l.step.After, g.Spec)
 	exceedsRate := float64(l.attempts) > l.plan.ConnectionBurst(l.step.After, g.Spec)
 	return isRetrying && (isRecovering || exceedsRate)

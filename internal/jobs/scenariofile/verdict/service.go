@@ -62,7 +62,8 @@ func (l *Ledger) judgeService(passed []topology.Check) {
 		s := &l.history(g.Spec.Name).service
 		s.isCovered = isExpected || isAllowed
 		s.isLockedOut = isExpected && g.isLockedOut()
-		mayRepair := l.step.Action != topology.ActionNone && !l.step.Does.Connects
+		staysRejected := l.step.Does.Disconnects && l.isRejected(g) // other groups leave only slots and quota behind
+		mayRepair := l.step.Action != topology.ActionNone && !l.step.Does.Connects && !staysRejected
 		othersAreOnTheirWay := g.hasUntil() || g.progress.isStarting
 		switch {
 		case isExpected, isAllowed && !othersAreOnTheirWay:
@@ -74,6 +75,9 @@ func (l *Ledger) judgeService(passed []topology.Check) {
 		}
 	}
 }
+
+// isRejected reports whether a group has had denials or failed logins since it was last served.
+func (l *Ledger) isRejected(g *Group) bool { return g.History.LoginError != "" || l.isDenied(g) }
 
 // isLockedOut reports whether the group has no connection, and no attempt that could succeed without a change.
 func (g *Group) isLockedOut() bool {
