@@ -161,7 +161,8 @@ func (k *auditedKafka) setACLs(t *testing.T, rows ...string) {
 	_, err := k.admin.DeleteACLs(t.Context(), everyACL())
 	must(t, err)
 	k.awaitACLs(t, 0)
-	k.acls(t, append([]string{"import", "--yes", k.writeACLs(t, "acls.csv", rows)}, k.live()...)...)
+	properties := filepath.Join(k.dir, "server.properties") // it shows that no ACL can lock out the super user
+	k.acls(t, append([]string{"import", "--yes", "--properties", properties, k.writeACLs(t, "acls.csv", rows)}, k.live()...)...)
 	k.awaitACLs(t, len(rows))
 }
 

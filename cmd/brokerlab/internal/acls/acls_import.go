@@ -1,9 +1,12 @@
 package acls
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,7 +14,9 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/acllockout"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
@@ -24,6 +29,9 @@ type importOptions struct {
 	yes     bool
 	exclude []string
 	format  cli.Format
+
+	settings     aclsource.Options // only the broker's configuration
+	allowLockout bool
 }
 
 func newACLsImport(env cli.Env) *cobra.Command {
@@ -36,10 +44,15 @@ ACLs are kept and counted. Hosts are kept byte for byte.
 
 A warning comes first for each host that can never match, such as 2001:db8::1 or a host name, and for CIDR hosts that will
 not work. Kafka before 4.4 stores CIDR hosts, but they match nobody. Kafka 4.4 refuses them below metadata.version 4.4-IV1.
-"acls expand" rewrites them as exact hosts. Another warning names ACLs that can take CLUSTER_ACTION from the brokers.
+"acls expand" rewrites them as exact hosts.
 
-Needs DESCRIBE on the cluster, and ALTER with --yes. Exit status: 0 the preview was shown or the cluster has all the ACLs,
-1 a request failed or an ACL was refused, 2 the files cannot be read.`,
+The import is refused if it may take CLUSTER_ACTION on the cluster from the brokers, or ALTER from you. A DENY can do that, and
+so can the first ACL on the cluster with allow.everyone.if.no.acl.found=true. Kafka shows whether that config and super.users
+are set, but not their values: give those with --properties or --set.
+
+Needs DESCRIBE on the cluster, and ALTER with --yes. DESCRIBE_CONFIGS helps to rule out a lockout. Exit status: 0 the preview was
+shown or the cluster has all the ACLs, 1 a request failed or an ACL was refused, 2 the files cannot be read, or the ACLs may
+cause a lockout.`,
 		Example: withExampleFiles(`  brokerlab acls import acls.txt --bootstrap-server localhost:9092
   brokerlab acls import acls.txt --bootstrap-server localhost:9092 --yes`),
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
@@ -50,6 +63,8 @@ Needs DESCRIBE on the cluster, and ALTER with --yes. Exit status: 0 the preview 
 	cli.AddExclude(c, &o.exclude)
 	addACLFormat(c, &o.from, "from", "input")
 	f.BoolVar(&o.yes, "yes", false, "create the ACLs instead of showing a preview")
+	f.BoolVar(&o.allowLockout, "allow-lockout", false, "create the ACLs even if they may lock out the brokers or the administrator")
+	addBrokerSettings(c, &o.settings.Properties, &o.settings.Service, &o.settings.Overrides)
 	cli.AddFormat(c, &o.format)
 	return c
 }
@@ -63,6 +78,7 @@ type jsonImport struct {
 	Previews bool                `json:"preview"`
 	// Warnings describe ACL hosts that cannot match any client. They are also printed on standard error.
 	Warnings []string `json:"warnings,omitempty"`
+	Lockout  string   `json:"lockout,omitempty"` // in a preview, why the import would be refused
 }
 
 type jsonRefused struct {
@@ -84,6 +100,10 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 		return cli.NotRun(fmt.Errorf("%s\nThe ACLs are not certain, so none is imported: use --exclude, or review and import the output of acls export",
 			loaded.Uncertain[0]))
 	}
+	given, err := o.loadSettings(ctx, env)
+	if err != nil {
+		return cli.NotRun(err)
+	}
 	rules := deduplicate(loaded.ACLs)
 	cl, err := o.Open(env)
 	if err != nil {
@@ -96,7 +116,7 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	hostWarnings, err := kafkatools.HostWarnings(ctx, cl, o.Servers, rules)
 	if err == nil {
-		err = warn(env, slices.Concat(loaded.Warnings, hostWarnings, lockoutWarnings(present, rules))...)
+		err = warn(env, slices.Concat(loaded.Warnings, hostWarnings)...)
 	}
 	if err != nil {
 		return err
@@ -112,9 +132,16 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	known := len(rules) - len(missing)
 	done := jsonImport{Created: []kafkatools.ACLRow{}, Present: known, Others: len(present) - known, Refused: []jsonRefused{}, Previews: !o.yes}
 	done.Warnings = hostWarnings
+	refusal := o.checkLockout(ctx, cl, acllockout.Change{Present: present, New: missing, Given: given})
+	if refusal != nil {
+		if o.yes {
+			return cli.NotRun(refusal)
+		}
+		done.Lockout = refusal.Error()
+	}
 	created, failures := missing, []error{}
 	if o.yes {
-		created, failures = o.create(ctx, cl, missing, &done)
+		created, failures = o.create(ctx, cl, acllockout.GrantsFirst(missing), &done)
 	}
 	for _, b := range created {
 		done.Created = append(done.Created, aclRowOf(b))
@@ -127,26 +154,54 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	for _, r := range failures {
 		fmt.Fprintf(env.Stderr, "brokerlab: %v\n", r)
 	}
-	if err == nil && len(failures) > 0 {
+	switch {
+	case err != nil:
+		return err
+	case refusal != nil:
+		return cli.NotRun(refusal)
+	case len(failures) > 0:
 		return cli.Failed(nil)
 	}
-	return err
+	return nil
 }
 
-// lockoutWarnings name the new ACLs that can deny brokers CLUSTER_ACTION, without which they cannot reach the controller.
-func lockoutWarnings(present, rules []acl.Binding) []string {
-	const effect = `A broker that is not a super user and loses CLUSTER_ACTION stops serving: check with "acls diff" first`
-	onCluster := func(b acl.Binding) bool { return b.Type == acl.Cluster }
-	for _, b := range rules {
-		if onCluster(b) && b.Permission == acl.Deny && (b.Operation == acl.ClusterAction || b.Operation == acl.All) && !slices.Contains(present, b) {
-			return []string{aclsource.Text(b) + ". " + effect}
-		}
+// loadSettings reads the broker's configuration from --properties and --set, or from the lab.
+func (o *importOptions) loadSettings(ctx context.Context, env cli.Env) (*serverconfig.Config, error) {
+	options := o.settings
+	options.Properties = cmp.Or(options.Properties, o.Properties)
+	setup, err := aclsource.Load(ctx, options)
+	if err != nil {
+		return nil, err
 	}
-	if slices.ContainsFunc(rules, onCluster) && !slices.ContainsFunc(present, onCluster) {
-		return []string{"these are the first ACLs on the cluster resource. With allow.everyone.if.no.acl.found=true, they end " +
-			"everyone else's access to it. " + effect}
+	return setup.Config, warn(env, setup.Config.Warnings...)
+}
+
+// checkLockout returns an error if the change may lock out the brokers or the administrator, unless that is allowed.
+func (o *importOptions) checkLockout(ctx context.Context, cl *target.Cluster, change acllockout.Change) (err error) {
+	if o.allowLockout {
+		return nil
 	}
-	return nil
+	change.IsLab = o.Lab != ""
+	if _, change.Administrator, err = o.Client(io.Discard); err != nil { // Open has printed the warnings
+		return err
+	}
+	var lockout *acllockout.Lockout
+	err = cl.Call(ctx, func(ctx context.Context) (findErr error) {
+		lockout, findErr = acllockout.Find(ctx, cl.Kgo, change)
+		return findErr
+	})
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot rule out a lockout: %w\nTo import anyway, add --allow-lockout", err)
+	case lockout == nil:
+		return nil
+	}
+	remedy := "Change the ACLs so that this permission stays"
+	if len(lockout.Unknown) > 0 {
+		remedy = "The cluster does not show " + strings.Join(lockout.Unknown, " and ") + ". Give the brokers' settings with --properties or --set"
+	}
+	cause := textfmt.Fold("no ACL is imported, because "+textfmt.Printable(lockout.Text), textfmt.HelpWidth-len("brokerlab: "))
+	return fmt.Errorf("%s\n%s", cause, textfmt.Fold(remedy+". To import anyway, add --allow-lockout", textfmt.HelpWidth))
 }
 
 // createBatchSize is the maximum number of ACLs that import sends in one CreateAcls request. Kafka accepts at most
@@ -182,8 +237,11 @@ func (o *importOptions) print(env cli.Env, created []acl.Binding, done *jsonImpo
 	}
 	text := fmt.Sprintf("%d created, %d already present, %d only in the cluster (kept), %d refused.", len(created), done.Present, done.Others, len(done.Refused))
 	if !o.yes {
-		text = fmt.Sprintf("%d to create, %d already present, %d only in the cluster (kept). Nothing was changed: add --yes to create them.",
-			len(created), done.Present, done.Others)
+		text = fmt.Sprintf("%d to create, %d already present, %d only in the cluster (kept). Nothing was changed", len(created), done.Present, done.Others)
+		if done.Lockout == "" {
+			text += ": add --yes to create them"
+		}
+		text += "."
 	}
 	return textfmt.PrintHanging(env.Stdout, "", text)
 }

@@ -11,28 +11,6 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-func TestImportWarnsIfItCanLockOutBrokers(t *testing.T) {
-	t.Parallel()
-	rule := func(resource acl.ResourceType, p acl.Permission, op acl.Operation) []acl.Binding {
-		return []acl.Binding{{Pattern: acl.Pattern{Type: resource, Name: acl.ClusterName, Kind: acl.Literal}, Principal: "User:*", Host: "*", Operation: op, Permission: p}}
-	}
-	allow, deny, topic := rule(acl.Cluster, acl.Allow, acl.Describe), rule(acl.Cluster, acl.Deny, acl.All), rule(acl.Topic, acl.Deny, acl.All)
-	for _, c := range []struct {
-		present, rules []acl.Binding
-		want           string
-	}{
-		{topic, allow, "first ACLs on the cluster"},
-		{allow, deny, "DENY User:* from *: ALL"},
-		{deny, deny, ""},
-		{deny, allow, ""},
-		{nil, topic, ""},
-	} {
-		if got := strings.Join(lockoutWarnings(c.present, c.rules), ""); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
-			t.Errorf("lockoutWarnings(%v, %v) = %q, want %q", c.present, c.rules, got, c.want)
-		}
-	}
-}
-
 func TestACLsWithoutAResponseAreNeitherCreatedNorRefused(t *testing.T) {
 	t.Parallel()
 	var o importOptions

@@ -48,15 +48,21 @@ func addACLSource(c *cobra.Command, s *aclSource) {
 	addACLFiles(c, &s.files)
 	cli.AddExclude(c, &s.exclude)
 	addACLFormat(c, &s.from, "from", "input")
-	f.StringVar(&s.properties, "properties", "", "a broker's configuration `file`: server.properties, KAFKA_* variables, a Compose file, a Strimzi Kafka resource "+
-		"or kafka-configs.sh output")
-	f.StringVar(&s.service, "service", "", "the Compose service, Kafka resource or broker ID to read, by `name`, if the settings have several brokers")
-	f.StringArrayVar(&s.overrides, "set", nil, "set a broker config, as `KEY=VALUE`, in place of the value in --properties; may be repeated")
-	cli.Alias(c, "set", "override", "")
+	addBrokerSettings(c, &s.properties, &s.service, &s.overrides)
 	f.StringVar(&s.superUsers, "super-users", "", "the super `users`, as in super.users: Type:name;Type:name")
 	f.BoolVar(&s.allowEveryone, "allow-everyone", false, "allow access to resources without ACLs, as allow.everyone.if.no.acl.found=true does")
 	f.StringVar(&s.kafkaVersion, "kafka-version", "", "the Apache Kafka `VERSION` that evaluates the ACLs, such as 3.9 or 3.9.1; CIDR hosts match only from 4.4 on "+
 		"(default: that of the cluster, else what --properties implies, else 4.4)")
+}
+
+// addBrokerSettings adds the flags --properties, --service and --set to c.
+func addBrokerSettings(c *cobra.Command, properties, service *string, overrides *[]string) {
+	f := c.Flags()
+	f.StringVar(properties, "properties", "", "a broker's configuration `file`: server.properties, KAFKA_* variables, a Compose file, a Strimzi Kafka resource "+
+		"or kafka-configs.sh output")
+	f.StringVar(service, "service", "", "the Compose service, Kafka resource or broker ID to read, by `name`, if the settings have several brokers")
+	f.StringArrayVar(overrides, "set", nil, "set a broker config, as `KEY=VALUE`, in place of the value in --properties; may be repeated")
+	cli.Alias(c, "set", "override", "")
 }
 
 // addACLFiles makes the arguments of c its ACL files. The hidden flag --acls names one, too.

@@ -92,7 +92,13 @@ func flagGroups() map[string][]flagGroup {
 		},
 		"acls export": {aclInput, settings, {"Output", "to output " + strimziFlags}},
 		"acls fold":   {aclInput, settings, {"Output", "to format"}},
-		"acls lint":   {{"Review", "base log dual-stack"}, aclInput, settings, {"Output", "format all"}},
+		"acls import": {
+			cluster,
+			{"ACL input", aclFileFlags},
+			{"Broker config", "properties service set"},
+			{"Action", "yes allow-lockout format"},
+		},
+		"acls lint": {{"Review", "base log dual-stack"}, aclInput, settings, {"Output", "format all"}},
 		"acls matrix": {
 			{"Selection", "principal listener " + resourceFlags},
 			aclInput,

@@ -56,6 +56,16 @@ func (link nodeLink) principal(c *serverconfig.Config) string {
 	return ""
 }
 
+// NodePrincipals returns the principal of the cluster's nodes on each listener to which they connect. It is "" if the
+// settings do not show it.
+func NodePrincipals(c *serverconfig.Config) map[string]string {
+	principals := map[string]string{}
+	for _, link := range nodeLinks(c) {
+		principals[link.listener] = link.principal(c)
+	}
+	return principals
+}
+
 // Lockout is a finding of [BrokerLockout]. Principal is that of the nodes, or "" if the settings do not show it.
 type Lockout struct{ Text, Principal string }
 
