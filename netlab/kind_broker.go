@@ -34,7 +34,11 @@ func (brokerKind) command(dir labDir, s *labState, n *topology.Node) (program, e
 	if len(n.Logs) > 0 {
 		args = append(args, "--log-level", "DEBUG")
 	}
-	return program{args: args, env: []string{selfstart.Mark(args)}}, nil
+	checkDirs := func() ([][]string, error) {
+		_, err := dir.checkedDataDirs(s.Lab, n)
+		return nil, err
+	}
+	return program{args: args, env: []string{selfstart.Mark(args)}, setupCommands: checkDirs}, nil
 }
 
 // prepare writes the broker's server.properties.

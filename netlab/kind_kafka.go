@@ -14,7 +14,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -105,15 +104,19 @@ func (kafkaKind) command(dir labDir, s *labState, n *topology.Node) (program, er
 		env:          nodeEnv(n),
 		readyMessage: readyMessage,
 		setupCommands: func() ([][]string, error) {
-			if dir.isFormatted(n) {
-				return nil, nil
+			dirs, err := dir.checkedDataDirs(s.Lab, n)
+			if err != nil {
+				return nil, err
+			}
+			needsFormat, err := dirs.markUnformatted()
+			if err != nil || !needsFormat {
+				return nil, err
 			}
 			scramArgs, err := scramFormatArgs(s.Lab)
 			if err != nil {
 				return nil, err
 			}
-			clusterID := newKafkaCluster(s.Lab, n).id()
-			format := kafka.FormatCommand(propertiesPath, clusterID, n.Release, scramArgs...)
+			format := kafka.FormatCommand(propertiesPath, dirs.clusterID, n.Release, scramArgs...)
 			return [][]string{withNodeJava(format)}, nil
 		},
 	}, nil
@@ -131,17 +134,6 @@ func findKafkaHome(n *topology.Node) (kafkahome.Home, error) {
 		return kafkahome.At(n.Home)
 	}
 	return kafkahome.Find(n.Version)
-}
-
-// isFormatted reports whether all log directories of a Kafka node have been formatted, which means that each has a
-// meta.properties.
-func (dir labDir) isFormatted(n *topology.Node) bool {
-	logDirs := splitList(cmp.Or(n.Config["log.dirs"], n.Config["log.dir"], dir.path("nodes", n.Name, "data")))
-	logDirs = append(logDirs, splitList(n.Config["metadata.log.dir"])...)
-	return !slices.ContainsFunc(logDirs, func(logDir string) bool {
-		_, err := os.Stat(filepath.Join(logDir, "meta.properties"))
-		return err != nil
-	})
 }
 
 // scramFormatArgs returns the "kafka-storage format" arguments that create SCRAM credentials for the lab's users. It

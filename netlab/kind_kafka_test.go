@@ -98,7 +98,11 @@ func TestKafkaNodeUsesItsOwnJavaHome(t *testing.T) {
 		t.Fatal(err)
 	}
 	lab := parseLab(t, "\nnodes: {kafka1: {kind: kafka, home: "+folder+", env: {JAVA_HOME: "+java+"}}}\n")
-	p, err := kafkaKind{}.command(labDir(t.TempDir()), &labState{Lab: lab}, &lab.Nodes[0])
+	dir, state := labDir(t.TempDir()), &labState{Lab: lab}
+	if err := (kafkaKind{}).prepare(dir, state, &lab.Nodes[0], ""); err != nil {
+		t.Fatal(err)
+	}
+	p, err := kafkaKind{}.command(dir, state, &lab.Nodes[0])
 	if err != nil || p.args[0] != filepath.Join(java, "bin", "java") {
 		t.Fatalf("command = %v, %v, want the java of the node's JAVA_HOME", p.args, err)
 	}
