@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -34,18 +33,14 @@ type Home struct {
 
 // Dir returns the directory in which downloaded versions are stored. It is the value of the environment variable
 // [Variable] if that is set, and otherwise brokerlab/kafka in the user's cache directory. Under sudo, it is below
-// ~/.cache of the user who ran sudo, so that it finds that user's downloads.
+// ~/.cache of the user who ran sudo, so that it finds that user's downloads; see also [DirRemark].
 func Dir() (string, error) {
 	if dir := os.Getenv(Variable); dir != "" {
 		return filepath.Abs(dir)
 	}
 	cache, err := os.UserCacheDir()
-	if name := os.Getenv("SUDO_USER"); name != "" && os.Geteuid() == 0 {
-		u, errUser := user.Lookup(name)
-		if errUser != nil {
-			return "", fmt.Errorf("find the home directory of the sudo user %s: %w", name, errUser)
-		}
-		cache, err = filepath.Join(u.HomeDir, ".cache"), nil
+	if home := sudoHome(); home != "" {
+		cache, err = filepath.Join(home, ".cache"), nil
 	}
 	if err != nil {
 		return "", fmt.Errorf("find the directory for Kafka releases: %w (set %s to name one)", err, Variable)

@@ -55,7 +55,7 @@ func (in *Inputs) addNode(n *topology.Node) {
 	}
 	in.Variables = append(in.Variables,
 		"BROKERLAB_KERNEL_OFF", "GOGC", "GOMAXPROCS", "GOMEMLIMIT", // brokerlab's processes
-		kafkahome.Variable, "XDG_CACHE_HOME", "HOME", "SUDO_USER", // the directory of Kafka's releases
+		kafkahome.Variable, "XDG_CACHE_HOME", "HOME", "SUDO_USER", "SUDO_HOME", // the directory of Kafka's releases
 		"PATH",
 	)
 	options := kafkahome.Options(getenv) // brokerlab's broker reads the JAAS file of KAFKA_OPTS too

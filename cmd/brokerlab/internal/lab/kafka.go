@@ -66,7 +66,7 @@ func validateVersionArgs(_ *cobra.Command, args []string) error {
 func runKafkaFetch(ctx context.Context, env cli.Env, dir string, versions []string) error {
 	if dir == "" {
 		var err error
-		if dir, err = kafkahome.Dir(); err != nil {
+		if dir, err = kafkaDir(env); err != nil {
 			return err
 		}
 	}
@@ -85,6 +85,16 @@ func runKafkaFetch(ctx context.Context, env cli.Env, dir string, versions []stri
 	return nil
 }
 
+// kafkaDir returns the default directory of the Kafka releases, and says so if it is not the user's own.
+func kafkaDir(env cli.Env) (string, error) {
+	if remark := kafkahome.DirRemark(); remark != "" {
+		if err := textfmt.PrintHanging(env.Stderr, "note: ", remark); err != nil {
+			return "", err
+		}
+	}
+	return kafkahome.Dir()
+}
+
 // fetchKafka downloads one Kafka version into dir, unless it is there already, and shows the progress.
 func fetchKafka(ctx context.Context, env cli.Env, dir, version string) (kafkahome.Home, error) {
 	p := cli.NewProgress(env.Stderr)
@@ -99,7 +109,7 @@ func findOrFetchKafka(ctx context.Context, env cli.Env, version string) (kafkaho
 	if !errors.Is(err, kafkahome.ErrNotFetched) {
 		return h, err
 	}
-	dir, err := kafkahome.Dir()
+	dir, err := kafkaDir(env)
 	if err != nil {
 		return kafkahome.Home{}, err
 	}
@@ -121,6 +131,10 @@ func newKafkaList(env cli.Env) *cobra.Command {
 
 // runKafkaList prints the Kafka releases that are installed on this machine.
 func runKafkaList(env cli.Env, format cli.Format) error {
+	dir, err := kafkaDir(env)
+	if err != nil {
+		return err
+	}
 	releases, err := kafkahome.List()
 	if err != nil {
 		return err
@@ -129,10 +143,6 @@ func runKafkaList(env cli.Env, format cli.Format) error {
 		return cli.PrintJSON(env.Stdout, append([]kafkahome.Home{}, releases...)) // [] instead of null if there are none
 	}
 	if len(releases) == 0 {
-		var dir string
-		if dir, err = kafkahome.Dir(); err != nil {
-			return err
-		}
 		_, err = fmt.Fprintf(env.Stdout, "There is no Kafka release in %s. Download one with brokerlab kafka fetch.\n", dir)
 		return err
 	}
