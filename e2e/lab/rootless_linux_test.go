@@ -249,6 +249,19 @@ func TestWithoutRootAForbiddenUserNamespaceIsNamed(t *testing.T) {
 	}
 }
 
+func TestALimitOfNetworkNamespacesIsNamed(t *testing.T) {
+	t.Parallel()
+	u := newOrdinaryUser(t)
+	u.shell(t, 0, initACLLab)
+	// The limit is that of the user namespace of unshare.
+	const limited = "unshare -Uc --keep-caps sh -ec 'echo 0 >/proc/sys/user/max_net_namespaces; brokerlab 2>&1 "
+	for _, r := range []harness.Result{u.shell(t, 2, limited+"check lab.yaml'"), u.shell(t, 0, limited+"doctor || true'")} {
+		if !strings.Contains(r.Stdout, "user.max_net_namespaces") {
+			t.Errorf("output = %q, want the name of the sysctl", r.Stdout)
+		}
+	}
+}
+
 func TestWithoutRootTheOwnerOfAHealthyLabLogsNoWarning(t *testing.T) {
 	t.Parallel()
 	u := newOrdinaryUser(t)

@@ -62,6 +62,9 @@ func Temporary(f func() error) error {
 	})
 }
 
+// threadNamespace is the file of the calling thread's network namespace.
+const threadNamespace = "/proc/thread-self/ns/net"
+
 // createAndBind moves the calling thread into a new network namespace, and bind-mounts that on a new file at path.
 func createAndBind(path string) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDONLY, 0o600)
@@ -72,9 +75,9 @@ func createAndBind(path string) error {
 		return err
 	}
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-		return fmt.Errorf("unshare: %w", err)
+		return &os.PathError{Op: "unshare", Path: threadNamespace, Err: err}
 	}
-	if err := unix.Mount("/proc/thread-self/ns/net", path, "", unix.MS_BIND, ""); err != nil {
+	if err := unix.Mount(threadNamespace, path, "", unix.MS_BIND, ""); err != nil {
 		return fmt.Errorf("bind: %w", err)
 	}
 	return nil

@@ -12,8 +12,12 @@ const (
 	Memory      Kind = "memory"
 	Descriptors Kind = "descriptors"
 	Ports       Kind = "ports"
+	Namespaces  Kind = "namespaces"
 	ReadOnly    Kind = "read-only" // a file system that a lab must write to
 )
+
+// MoreNamespaces is the remedy if the creation of a network namespace fails with ENOSPC.
+const MoreNamespaces = "raise the limit of network namespaces: sysctl user.max_net_namespaces, here and on a container's host"
 
 // Shortage is an error that says what this machine lacked. It is no evidence about a broker.
 type Shortage struct { //nolint:errname // it is also plain data in results and replies

@@ -51,6 +51,8 @@ func Shortage(err error) *machine.Shortage {
 			"mount the cgroup2 file system read-write; start a container with --privileged")
 	case isDenied && strings.HasPrefix(path, "/proc/sys/"):
 		return shortage(machine.ReadOnly, "mount /proc/sys read-write; start a container with --privileged")
+	case strings.HasSuffix(path, "/ns/net") && errors.Is(err, unix.ENOSPC):
+		return shortage(machine.Namespaces, machine.MoreNamespaces)
 	case isBelowRun && errors.Is(err, unix.EROFS):
 		return shortage(machine.ReadOnly, "make /run writable; start a container with --tmpfs /run")
 	case isBelowRun && errors.Is(err, unix.ENOSPC), nodeLogged(err, unix.ENOSPC): // a node's files are below /run

@@ -17,10 +17,11 @@ func TestAShortageIsToldFromTheCauseOfAnErrorAndNotFromItsWords(t *testing.T) {
 		return fmt.Errorf("bring up: %w", &fs.PathError{Op: "open", Path: path, Err: errno})
 	}
 	for err, want := range map[error]machine.Kind{
-		at("/sys/fs/cgroup/brokerlab", unix.EROFS):                  machine.ReadOnly,
-		at("/proc/sys/net/ipv4/ip_forward", unix.EACCES):            machine.ReadOnly,
-		at("/run/brokerlab/a", unix.ENOSPC):                         machine.Memory,
-		unix.EMFILE:                                                 machine.Descriptors,
+		at("/sys/fs/cgroup/brokerlab", unix.EROFS):       machine.ReadOnly,
+		at("/proc/sys/net/ipv4/ip_forward", unix.EACCES): machine.ReadOnly,
+		at("/run/brokerlab/a", unix.ENOSPC):              machine.Memory,
+		at("/proc/thread-self/ns/net", unix.ENOSPC):      machine.Namespaces,
+		unix.EMFILE: machine.Descriptors,
 		fmt.Errorf("%w: Too many open files", netlab.ErrNodeExited): machine.Descriptors,
 		at("/home/a/key.pem", unix.EACCES):                          "",
 		netlab.ErrNodeExited:                                        "",

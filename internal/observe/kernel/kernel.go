@@ -15,6 +15,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/base/rootless"
@@ -154,6 +155,8 @@ func (info featureInfo) explain(err error) *Error {
 		if os.Geteuid() == 0 && rootless.Inside() {
 			e.Remedy = "run as the host's root, with its capabilities and a mounted cgroup v2; start a container with --privileged"
 		}
+	case info.feature == Namespaces && errors.Is(err, syscall.ENOSPC):
+		e.Remedy = machine.MoreNamespaces
 	case errors.Is(err, ErrPartialHierarchy):
 		e.Remedy = getHierarchy
 	}
