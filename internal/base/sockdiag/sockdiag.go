@@ -245,14 +245,15 @@ func parse(sockets []Socket, batch []byte, seq uint32) (_ []Socket, done bool, _
 			continue
 		}
 		switch messageType {
-		case unix.NLMSG_DONE:
-			return sockets, true, nil
-		case unix.NLMSG_ERROR:
+		case unix.NLMSG_DONE, unix.NLMSG_ERROR: // both begin with 0 or a negative errno
 			if len(body) < 4 {
 				return sockets, false, errTruncated
 			}
-			if code := int32(endian.Uint32(body)); code != 0 {
+			if code := int32(endian.Uint32(body)); code < 0 {
 				return sockets, false, unix.Errno(-code)
+			}
+			if messageType == unix.NLMSG_DONE {
+				return sockets, true, nil
 			}
 		case unix.SOCK_DIAG_BY_FAMILY:
 			s, isLive, err := parseSocket(body)

@@ -1,6 +1,8 @@
 package sockdiag
 
 import (
+	"encoding/binary"
+	"errors"
 	"net"
 	"net/netip"
 	"strings"
@@ -79,6 +81,24 @@ func TestDumpReturnsIPv4AndIPv6SocketsOfAPort(t *testing.T) {
 	}
 	if s := listeners[0]; s.Queue != 1 || s.Backlog == 0 || s.Drops != 0 {
 		t.Errorf("listener = %+v, want one connection in its queue", s)
+	}
+}
+
+// A kernel without tcp_diag ends a dump in this way.
+func TestAnErrorAtTheEndOfADumpIsReturned(t *testing.T) {
+	const seq = 1
+	for _, code := range []int32{0, -int32(unix.ENOENT)} {
+		message, err := binary.Append(nil, binary.NativeEndian, struct {
+			unix.NlMsghdr
+
+			Code int32
+		}{unix.NlMsghdr{Len: unix.SizeofNlMsghdr + 4, Type: unix.NLMSG_DONE, Seq: seq}, code})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, done, err := parse(nil, message, seq); done != (code == 0) || errors.Is(err, unix.ENOENT) == done {
+			t.Errorf("parse of NLMSG_DONE with %d = done %t, %v", code, done, err)
+		}
 	}
 }
 
