@@ -46,6 +46,9 @@ func (r *Run) Report(title string) *report.Report {
 	rep.Specs[0].Figures = []report.Figure{
 		{Name: "ACLs exercised", Value: float64(r.Coverage.Exercised)}, {Name: "ACLs", Value: float64(r.Coverage.ACLs)},
 	}
+	if len(rep.Specs) > maxJUnitSpecs {
+		rep.SetCases(r.summaryCases(&rep.Specs[0]))
+	}
 	rep.Page = r.buildPage(rep)
 	return rep
 }
