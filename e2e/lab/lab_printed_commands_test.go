@@ -15,7 +15,7 @@ import (
 // consoleProducer stands in for kafka-console-producer.sh if that is not installed. It takes the same options and
 // produces with kcat, but only if the properties file exists and names the same brokers.
 const consoleProducer = `#!/bin/bash -eu
-[ "$1 $3 $5" = "--bootstrap-server --producer.config --topic" ]
+[ "$1 $3 $5" = "--bootstrap-server --command-config --topic" ]
 grep -qxF "bootstrap.servers=$2" "$4"
 exec kcat -F "${4%.properties}.kcat" -P -t "$6"
 `

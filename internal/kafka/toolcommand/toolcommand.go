@@ -27,6 +27,7 @@ type Command struct {
 	Config  string // the path of a client's properties; "" takes it from COMMAND_CONFIG, if that variable is set
 	// Arguments are shell text, in which the caller has quoted all values. Each element can have a line of its own.
 	Arguments []string
+	Before42  bool // the tool is older than Kafka 4.2, whose console producer is the first to take --command-config
 }
 
 // Line returns the command in one line.
@@ -41,8 +42,8 @@ func (c Command) join(separator string) string {
 		servers = textfmt.ShellQuote(c.Servers)
 	}
 	flag := "--command-config"
-	if c.Tool == ConsoleProducer {
-		flag = "--producer.config" // every release takes this one
+	if c.Tool == ConsoleProducer && c.Before42 {
+		flag = "--producer.config"
 	}
 	config := `${COMMAND_CONFIG:+` + flag + `="$COMMAND_CONFIG"}` // one word or none, also in zsh
 	if c.Config != "" {

@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/toolcommand"
 	"github.com/brokerlab/brokerlab/netlab"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 // exampleTopic is the topic in the printed client commands. Brokers create it on first use.
@@ -86,13 +87,18 @@ func (e clientExample) commands() []string {
 	kcat := prefix + kcatWith(properties)
 	producer := toolcommand.Command{
 		Tool: toolcommand.ConsoleProducer, Servers: strings.Join(e.servers, ","), Config: properties,
-		Arguments: []string{"--topic " + exampleTopic},
+		Arguments: []string{"--topic " + exampleTopic}, Before42: e.isBefore42(),
 	}
 	return []string{
 		"echo hello | " + kcat + " -P -t " + exampleTopic,
 		kcat + " -C -t " + exampleTopic + " -o beginning -e",
 		"echo hello | " + prefix + producer.Line(),
 	}
+}
+
+// isBefore42 reports whether the listener belongs to a release of Apache Kafka before 4.2, whose tools the user may have.
+func (e clientExample) isBefore42() bool {
+	return e.firstNode.Version != "" && kafkahome.Before(e.firstNode.Version, 4, 2)
 }
 
 // kcatWith returns the start of a kcat command for the user and listener of a client properties file.
@@ -145,6 +151,9 @@ func printClientExamples(b *strings.Builder, st *netlab.Status, wide bool) {
 		for _, c := range example.commands() {
 			b.WriteString("  " + strings.ReplaceAll(textfmt.Fold(c, commandWidth), "\n", " \\\n    ") + "\n")
 		}
+	}
+	if slices.ContainsFunc(shown, func(e clientExample) bool { return !e.isBefore42() }) {
+		b.WriteString("  # before Kafka 4.2, the console producer takes --producer.config for --command-config\n")
 	}
 	if len(shown) < len(examples) {
 		b.WriteString("  # --wide prints them for the other listeners\n")
