@@ -66,6 +66,16 @@ func quotaScenario(t *testing.T, config, clients, step string, moreLines ...stri
 	return []string{"run", harness.WriteFile(t, t.TempDir(), "quota.yaml", text)}
 }
 
+// quotaScenarioWithCut is like [quotaScenario] for 500 clients, but first cuts a subnet off: theirs, dc, or other.
+func quotaScenarioWithCut(t *testing.T, subnet, step string) []string {
+	t.Helper()
+	text := "name: quota\nnodes: {broker1: {kind: broker}}\n" +
+		"subnets: {dc: {cidr: 10.1.0.0/16}, other: {cidr: 10.2.0.0/24}}\n" +
+		"clients: {a: {from: dc, listener: SSL, user: alice, count: 500}}\n" +
+		"steps: [{cut: [" + subnet + ", broker1]}, {connect: a, " + step + "}]\n"
+	return []string{"run", harness.WriteFile(t, t.TempDir(), "quota.yaml", text)}
+}
+
 // quotaGate returns the arguments of a benchmark of 200 TLS clients, with more flags.
 func quotaGate(flags ...string) []string {
 	const benchmark = "bench connections --target brokerlab --listener SSL --steps 200 --settle 0 --junit="
@@ -103,6 +113,23 @@ func TestUnderACPUQuotaOnlyAFailureWithACauseIsAFailure(t *testing.T) {
 		{
 			name: "an upper bound", args: quotaScenario(t, "", "count: 500", `for: 2s, assert: {connected: "<= 450"}`),
 			code: 2, names: quota, quick: true,
+		},
+		{
+			name: "an upper bound beside a cut",
+			args: quotaScenarioWithCut(t, "other", `for: 2s, assert: {connected: "<= 450"}`),
+			code: 2, names: quota,
+		},
+		{
+			name: "an upper bound behind a cut", args: quotaScenarioWithCut(t, "dc", "for: 3s, assert: {connected: 0}"),
+			code: 0, names: "1 passed",
+		},
+		{
+			name: "clients beside a cut", args: quotaScenarioWithCut(t, "other", "until: {connected: 500}, timeout: 1s"),
+			code: 2, names: quota,
+		},
+		{
+			name: "clients behind a cut", args: quotaScenarioWithCut(t, "dc", "until: {connected: 500}, timeout: 3s"),
+			code: 1, names: "is cut",
 		},
 		{
 			name: "an upper bound that max.connections keeps",

@@ -6,6 +6,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/cause"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -21,7 +22,7 @@ func TestALateNodeDoesNotExcuseTheExitStatusOfAnother(t *testing.T) {
 		r.step = &currentStep{StepResult: result}
 		wait := verdict.CPUWait{Elapsed: time.Second, Lost: time.Second}
 		step := &plan.Step{Step: &topology.Step{}}
-		r.excuseLateness(step, verdict.Latef("still running"), wait, &machine.Shortage{}, nil)
+		r.excuseLateness(step, verdict.Latef("still running"), wait, &machine.Shortage{}, cause.Findings{})
 		if r.step.Outcome != want {
 			t.Errorf("after a node that %s, the step is %s, want %s", earlierNode, r.step.Outcome, want)
 		}

@@ -17,28 +17,29 @@ import (
 // needsCauses reports whether the step has not passed, or has a result that may hold only for lack of CPU time. The
 // evidence of any other step is not collected, because that takes time.
 func (r *run) needsCauses(s *plan.Step, j *judgement) bool {
-	return j.outcome != outcome.Passed || len(r.doubtfulPasses(s, j, nil)) > 0
+	return j.outcome != outcome.Passed || len(r.doubtfulPasses(s, j, cause.Findings{})) > 0
 }
 
-// allowForShortage makes the results inconclusive that a lack of CPU time can explain, unless the step has a cause that
-// does not depend on it.
+// allowForShortage makes the results inconclusive that a lack of CPU time can explain, unless their clients have met a
+// cause that does not depend on it.
 func (r *run) allowForShortage(s *plan.Step, j *judgement, found cause.Findings) {
 	switch {
-	case j.cpuShortage == nil, found.IsCertain:
+	case j.cpuShortage == nil:
+	case found.IsCertain && len(r.groups()) == 0: // the paths of programs are not known
 	case j.outcome == outcome.Passed:
-		for _, c := range r.doubtfulPasses(s, j, found.FullLimits) {
+		for _, c := range r.doubtfulPasses(s, j, found) {
 			c.Outcome = outcome.Inconclusive
 			c.Note = "it may hold only because the lab was slowed: " + j.cpuShortage.Evidence
 			r.step.Outcome = outcome.Inconclusive
 		}
 	case j.outcome == outcome.Failed && len(j.outOfMemory) == 0:
-		r.excuseLateness(s, j.err, j.cpuWait, j.cpuShortage, found.FullLimits)
+		r.excuseLateness(s, j.err, j.cpuWait, j.cpuShortage, found)
 	}
 }
 
-// doubtfulPasses returns the results of a passed step that may hold only for lack of CPU time, and that the full limits
+// doubtfulPasses returns the results of a passed step that may hold only for lack of CPU time, and that the findings
 // do not explain.
-func (r *run) doubtfulPasses(s *plan.Step, j *judgement, full []verdict.FullLimit) []*verdict.CheckResult {
+func (r *run) doubtfulPasses(s *plan.Step, j *judgement, found cause.Findings) []*verdict.CheckResult {
 	if j.cpuShortage == nil {
 		return nil
 	}
@@ -50,8 +51,8 @@ func (r *run) doubtfulPasses(s *plan.Step, j *judgement, full []verdict.FullLimi
 	var doubtful []*verdict.CheckResult
 	for i := range checks {
 		c := &checks[i]
-		mayBeSlowed := c.Outcome == outcome.Passed && groups.MayHoldBySlowness(&conditions[i], c, cpuWait, nil)
-		if mayBeSlowed && groups.MayHoldBySlowness(&conditions[i], c, cpuWait, full) {
+		mayBeSlowed := c.Outcome == outcome.Passed && groups.MayHoldBySlowness(&conditions[i], c, cpuWait, nil, nil)
+		if mayBeSlowed && groups.MayHoldBySlowness(&conditions[i], c, cpuWait, found.FullLimits, found.Faulted) {
 			doubtful = append(doubtful, c)
 		}
 	}
@@ -59,16 +60,16 @@ func (r *run) doubtfulPasses(s *plan.Step, j *judgement, full []verdict.FullLimi
 }
 
 // excuseLateness makes the results of a failed step inconclusive that are only late or too low for lack of CPU time.
-// err is the step's error. The caller has found no other cause of the failure than the full limits.
+// err is the step's error.
 func (r *run) excuseLateness(
-	s *plan.Step, err error, wait verdict.CPUWait, shortage *machine.Shortage, full []verdict.FullLimit,
+	s *plan.Step, err error, wait verdict.CPUWait, shortage *machine.Shortage, found cause.Findings,
 ) {
 	conditions := slices.Concat(s.Until, s.Assert)
 	if err != nil {
 		failed, ok := errors.AsType[verdict.FailedError](err)
 		isOnlyLate := ok && failed.Late && wait.IsSevere()
-		hasFullLimit := len(full) > 0
-		if !isOnlyLate || hasFullLimit {
+		hasOtherCause := found.IsCertain || len(found.FullLimits) > 0
+		if !isOnlyLate || hasOtherCause {
 			return
 		}
 		conditions = nil // they were not checked, but an earlier node of the step may have ended badly
@@ -81,7 +82,9 @@ func (r *run) excuseLateness(
 		if i >= first {
 			condition = &conditions[i-first]
 		}
-		isUnexplained := c.Outcome == outcome.Failed && !groups.LimitsExplain(condition, c, full)
+		mayHaveMetFault := found.IsCertain && !groups.IsOfOtherGroups(condition, found.Faulted)
+		isUnexplained := c.Outcome == outcome.Failed && !mayHaveMetFault &&
+			!groups.LimitsExplain(condition, c, found.FullLimits)
 		if isUnexplained && groups.IsOnlyLate(condition, c, wait) {
 			c.Outcome = outcome.Inconclusive
 			c.Note = shortage.Evidence

@@ -1,9 +1,8 @@
 package cause
 
 import (
-	"slices"
-
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // causes returns all causes, the most specific first. Each returns what the evidence shows of it, or nil. A step's
@@ -59,7 +58,9 @@ func causes() []func(*Evidence) []verdict.Finding {
 type Findings struct {
 	All []verdict.Finding // in the order of the causes
 	// IsCertain is false if a lack of CPU time could have caused all findings, as it can a full limit or accept queue.
-	IsCertain  bool
+	IsCertain bool
+	// Faulted names the groups that the certain findings harm. Any other group may only be slow.
+	Faulted    []string
 	FullLimits []verdict.FullLimit
 }
 
@@ -69,9 +70,18 @@ func Find(e *Evidence) Findings {
 	for _, find := range causes() {
 		found.All = append(found.All, find(e)...)
 	}
-	found.IsCertain = slices.ContainsFunc(found.All, func(f verdict.Finding) bool { return f.IsCertain })
-	for _, b := range e.Brokers {
-		found.IsCertain = found.IsCertain || b.LacksDescriptors
+	for i := range found.All {
+		if f := &found.All[i]; f.IsCertain {
+			found.IsCertain = true
+			found.Faulted = append(found.Faulted, f.Groups...)
+		}
+	}
+	for name, b := range e.Brokers {
+		if b.LacksDescriptors {
+			harmed := e.harmedUsers(func(c *topology.Clients) bool { return e.Plan.DependsOn(c, name) })
+			found.IsCertain = true
+			found.Faulted = append(found.Faulted, harmed.Names()...)
+		}
 	}
 	return found
 }

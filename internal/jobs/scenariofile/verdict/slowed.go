@@ -12,7 +12,7 @@ import (
 )
 
 // This file is the mirror image of late.go. It decides whether a condition may hold only because a lack of CPU time
-// slowed the lab. The runner rules out rates, cuts and crashes.
+// slowed the lab. The runner says which groups a rate, a cut or a crash has harmed.
 
 // maxNormalWait is the longest wait of a client that is merely under way. Some client always is, in a ramp or a churn.
 const maxNormalWait = time.Second
@@ -28,15 +28,33 @@ func (g *Group) clientsDelayedByCPU(w CPUWait) int {
 	return 0
 }
 
-// MayHoldBySlowness reports whether a passed condition could have been false without the wait for CPUs.
+// MayHoldBySlowness reports whether a passed condition could have been false without the wait for CPUs. The groups
+// named in faulted would be unserved on any machine.
 //
 // Example: connected: <= 150 for 200 TLS clients, of which 130 are still in their handshake under a CPU quota.
-func (all Groups) MayHoldBySlowness(c *topology.Check, passed *CheckResult, w CPUWait, full []FullLimit) bool {
+func (all Groups) MayHoldBySlowness(
+	c *topology.Check, passed *CheckResult, w CPUWait, full []FullLimit, faulted []string,
+) bool {
 	if passed.Value == nil || c.Metric.Prefix == condition.ProgramPrefix {
 		return false
 	}
-	b := all.backlogOf(all.coveredBy(c), func(g *Group) int { return g.clientsDelayedByCPU(w) }, full)
+	covered := all.coveredBy(c)
+	unharmed := covered.Where(func(g *Group) bool { return !slices.Contains(faulted, g.Spec.Name) })
+	if len(unharmed) == 0 && len(covered) > 0 {
+		return false
+	}
+	b := all.backlogOf(unharmed, func(g *Group) int { return g.clientsDelayedByCPU(w) }, full)
+	b.groups = covered
+	b.keptOut += len(covered) - len(unharmed) // at least one client of each
 	return c.Check(b.withoutCPUWait(&c.Metric, *passed.Value, w)).Outcome != outcome.Passed
+}
+
+// IsOfOtherGroups reports whether a condition is on clients, and covers none of the named groups. c may be nil.
+func (all Groups) IsOfOtherGroups(c *topology.Check, names []string) bool {
+	if c == nil || c.Metric.Prefix != condition.GroupPrefix {
+		return false
+	}
+	return !slices.ContainsFunc(all.coveredBy(c), func(g *Group) bool { return slices.Contains(names, g.Spec.Name) })
 }
 
 // withoutCPUWait returns the values that the metric of a passed condition could have had on a faster machine.

@@ -38,7 +38,7 @@ func isDoubted(t *testing.T, g *Group, text string, w CPUWait, slots int) bool {
 	if result.Outcome != outcome.Passed {
 		t.Fatalf("%s = %+v, want it passed", text, result)
 	}
-	return Groups{g}.MayHoldBySlowness(c, &result, w, limitOf(slots))
+	return Groups{g}.MayHoldBySlowness(c, &result, w, limitOf(slots), nil)
 }
 
 func TestAConditionThatSlowedClientsCouldMakeFalseDoesNotPass(t *testing.T) {
@@ -100,11 +100,38 @@ func TestClientsThatAreUnderWayCountOnlyIfOthersAwaitTheirTurn(t *testing.T) {
 	}
 }
 
+func TestAFaultExplainsOnlyTheUnservedClientsOfItsOwnGroups(t *testing.T) {
+	const step = 10 * time.Second
+	other := handshaking(step)
+	other.Spec = groupOf("other", &fleet.Tally{}).Spec
+	other.Spec.Count = 10
+	groups := Groups{handshaking(step), other} // each has 4 of 10 clients connected
+	for _, c := range []struct {
+		condition string
+		faulted   []string
+		want      bool
+	}{
+		{"connected <= 14", nil, true},
+		{"connected <= 13", []string{"other"}, true},
+		{"connected <= 14", []string{"other"}, false},
+		{"connected <= 8", []string{"other", "busy"}, false},
+		{"admission.max > 2s", []string{"other"}, false},
+	} {
+		check := parseCheck(t, c.condition)
+		result := groups.Check("assert", check)
+		got := groups.MayHoldBySlowness(check, &result, CPUWait{Elapsed: step, Lost: 9 * time.Second}, nil, c.faulted)
+		if result.Outcome != outcome.Passed || got != c.want {
+			t.Errorf("%s with a fault of %v = %s, doubted: %v, want passed and %v",
+				c.condition, c.faulted, result.Outcome, got, c.want)
+		}
+	}
+}
+
 func TestAGaugeOfSomeConnectionsIsNotDoubtedIfNoClientWaits(t *testing.T) {
 	groups := Groups{groupOf("busy", &fleet.Tally{Started: true, Connected: 10, Open: 10})}
 	c := parseCheck(t, "kernel.tls = 6")
 	result := Judge("assert", c, condition.Exactly(6, ""))
-	if groups.MayHoldBySlowness(c, &result, CPUWait{Elapsed: 4 * time.Second, Lost: 4 * time.Second}, nil) {
+	if groups.MayHoldBySlowness(c, &result, CPUWait{Elapsed: 4 * time.Second, Lost: 4 * time.Second}, nil, nil) {
 		t.Error("6 TLS connections among 10 connected clients are doubted")
 	}
 }
