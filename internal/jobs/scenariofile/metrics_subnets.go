@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/prometheus/procfs"
@@ -42,16 +43,22 @@ func (sc *subnetCounts) observe(ctx context.Context, c *topology.Check) (conditi
 		}
 	}
 	sum := 0
+	earlier := 0
 	for _, name := range c.Subnets {
 		n, err := sc.readInSubnet(name, read)
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return condition.Unavailable(err.Error()), true
 		}
 		sum += n - before[name]
+		earlier += before[name]
 	}
 	o := condition.Exactly(float64(sum), source)
 	if sum == 0 && c.Metric.Name == attemptsMetric && !slices.ContainsFunc(c.Subnets, sc.hasConnections) {
 		o.Empty, o.Note = true, "the subnet has neither attempts nor open connections"
+		if earlier == 0 { // no rule on clients notices a program that has never connected
+			const why = "nothing in the subnet has ever tried to connect: first wait until kernel.established is above 0"
+			o.Gaps = []condition.Gap{{Why: why, High: math.Inf(1), Wait: settleTime}}
+		}
 	}
 	return o, true
 }

@@ -27,7 +27,6 @@ func TestACounterShowsItsDenominatorAndHasNoEvidenceWithoutOne(t *testing.T) {
 		{fleet.Tally{Connected: 3, Counts: counts{fleet.CountDropped: 1}}, "dropped <= 1", "1 of 4 connections", outcome.Passed},
 		{fleet.Tally{Waiting: 3, Open: 3, Opening: 3}, "dropped = 0", "no evidence: 0 of 0 connections", outcome.Inconclusive},
 		{fleet.Tally{Connected: 4}, "attempts = 0", "0 for 4 clients", outcome.Passed},
-		{fleet.Tally{Connected: 4}, "records = 0", "no evidence: 0 for 0 due requests", outcome.Inconclusive},
 		{fleet.Tally{Waiting: 4, Requests: true}, "records = 0", "0 for 4 due requests", outcome.Passed},
 		{fleet.Tally{Connected: 1, Counts: counts{fleet.CountResponses: 1}}, "denied = 0", "0 of 1 response", outcome.Passed},
 	} {
@@ -35,6 +34,16 @@ func TestACounterShowsItsDenominatorAndHasNoEvidenceWithoutOne(t *testing.T) {
 		got := Groups{groupOf("busy", &c.tally)}.Check("assert", parseCheck(t, c.condition))
 		if got.Outcome != c.want || got.Note != c.note || got.NoEvidence != (c.want == outcome.Inconclusive) {
 			t.Errorf("%s on %+v = %+v, want %s (%s)", c.condition, c.tally, got, c.want, c.note)
+		}
+	}
+}
+
+func TestAnUpperBoundOnRecordsIsNotMeasuredUntilARequestWasDue(t *testing.T) {
+	all := Groups{groupOf("busy", &fleet.Tally{Started: true, Connected: 4, Requests: true})}
+	for _, text := range []string{"records = 0", "responses < 5"} {
+		got := all.Check("assert", parseCheck(t, text))
+		if got.Outcome != outcome.Inconclusive || got.NoEvidence || got.Wait == 0 {
+			t.Errorf("%s = %+v, want it not measured, and a wait", text, got)
 		}
 	}
 }

@@ -67,6 +67,7 @@ func (q *evaluation) gaps() []condition.Gap {
 	}
 	ofAllGroups := []func(*evaluation) *condition.Gap{
 		neverConnected, applicationsAreUndecided, clientsAreNotDue, shareHasClientsNotDue, gotNoResponse, allGaveUp,
+		noRequestWasDue,
 	}
 	var found []*condition.Gap
 	for _, rule := range ofEachGroup {
@@ -418,6 +419,18 @@ func gotNoResponse(q *evaluation) *condition.Gap {
 		return q.mayBeHigher(0, why)
 	}
 	return mayBeAnything(why)
+}
+
+// noRequestWasDue returns a gap with no upper bound for the metrics records and responses, if clients run and none of
+// them had a request to send in this step.
+//
+// Example: {for: 1s, assert: {guests.records: 0}} for a producer with every: 20s. It holds even if they may write.
+func noRequestWasDue(q *evaluation) *condition.Gap {
+	isRunning := slices.ContainsFunc(q.groups, func(g *Group) bool { return g.running() > 0 })
+	if !q.counts(fleet.CountRecords, fleet.CountResponses) || !q.observed.Empty || !isRunning {
+		return nil
+	}
+	return q.mayBeHigher(SettleTime, "no request was due: give the clients a behaviour whose every fits into the step's for")
 }
 
 // allGaveUp returns a gap that covers every value of a counter, if the clients gave up in an earlier step: none is
