@@ -104,7 +104,7 @@ steps: [{connect: apps, until: {connected: 100}}]
 // The broker's limit per address lets the file start, and no client reaches it.
 //
 //nolint:paralleltest // it loads the machine with its clients
-func TestAStepThatDoesNotPassIsInconclusiveOnlyIfABrokerWasOutOfDescriptorsInIt(t *testing.T) {
+func TestAStepIsInconclusiveOnlyIfABrokersLackOfDescriptorsMayHaveDecidedIt(t *testing.T) {
 	kit.Long(t, "it waits for timeouts")
 	const head = `name: test
 nodes: {broker1: {kind: broker, config: {max.connections.per.ip: 5, socket.listen.backlog.size: 1024}}}
@@ -112,7 +112,7 @@ subnets: {dc: {cidr: 10.1.0.0/16}}
 clients: {apps: {count: 500, listener: PLAINTEXT}}
 steps:
   - {connect: apps, until: {connected: "> 348"}}
-  - {for: 500ms, assert: {waiting: "> 0"}}
+  - {for: 500ms, assert: {connected: "> 348"}}
 `
 	const drain = `  - {disconnect: apps, until: {broker.connections: 0}`
 	cause := []string{"INCONCLUSIVE", "broker1 ran out of file descriptors (limit 512)", "ulimit -n 664"}
@@ -122,6 +122,7 @@ steps:
 		texts []string
 	}{
 		"at its end":   {"  - {for: 100ms, assert: {connected: 500}}", 2, cause},
+		"a pass":       {`  - {for: 100ms, assert: {connected: "< 500"}}`, 2, cause},
 		"at its start": {drain + ", assert: {connected: 500}}", 2, cause},
 		"before it":    {drain + "}\n  - {for: 500ms}\n  - {for: 100ms, assert: {connected: 500}}", 1, []string{"✗ 5."}},
 	} {

@@ -84,7 +84,7 @@ func (r *run) judgeResources(ctx context.Context, s *plan.Step, j *judgement) {
 }
 
 // outOfDescriptors reports the brokers that were out of descriptors in this step, whether it has passed or not. If the
-// limit is this machine's and may be why the step did not pass, it returns a line for each and one with the remedy. A
+// limit is this machine's and may have decided the step, it returns a line for each and one with the remedy. Any other
 // step that passed gets a note.
 func (r *run) outOfDescriptors(ctx context.Context, s *plan.Step) []string {
 	if ctx.Err() != nil {
@@ -92,12 +92,14 @@ func (r *run) outOfDescriptors(ctx context.Context, s *plan.Step) []string {
 	}
 	ofMachine := map[string]int{}
 	for _, name := range r.lab.ClientBrokers() {
+		n := r.lab.NodeNamed(name)
+		hasPassed := r.step.Outcome == outcome.Passed
 		switch limit := r.counters.reachedDescriptorLimit(name); {
 		case limit == 0:
-		case r.step.Outcome == outcome.Passed:
-			r.step.note(cause.DescriptorNote(r.lab.NodeNamed(name), limit))
-		case r.lab.NodeNamed(name).OpenFiles == 0: // a limit of the file is under test
+		case n.OpenFiles == 0 && (!hasPassed || r.mayPassByHarm(s)): // a limit of the file is under test
 			ofMachine[name] = limit
+		case hasPassed:
+			r.step.note(cause.DescriptorNote(n, limit))
 		}
 	}
 	if len(ofMachine) == 0 {
@@ -120,4 +122,17 @@ func (r *run) outOfDescriptors(ctx context.Context, s *plan.Step) []string {
 		}
 	}
 	return append(lines, remedy+", or use more brokers or fewer clients")
+}
+
+// mayPassByHarm reports whether a condition of a passed step may hold only because clients were kept out.
+func (r *run) mayPassByHarm(s *plan.Step) bool {
+	conditions := slices.Concat(s.Until, s.Assert)
+	checks := r.step.Checks[len(r.step.Checks)-len(conditions):] // the checks of a program's ending come before them
+	for i := range checks {
+		isDrained := s.Does.Disconnects && checks[i].Value != nil && *checks[i].Value == 0 // so the limit has room again
+		if !isDrained && verdict.MayHoldByHarm(&conditions[i], &checks[i]) {
+			return true
+		}
+	}
+	return false
 }

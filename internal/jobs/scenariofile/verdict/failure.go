@@ -263,13 +263,26 @@ func (c *Cause) affectsAllClients() bool {
 
 // needsLessHarm reports whether a condition could have held if more requests had succeeded.
 func needsLessHarm(c *topology.Check, result *CheckResult) bool {
-	if result.Value == nil {
-		return true
+	return result.Value == nil || c.Check(withLessHarm(c, *result.Value)).Outcome != outcome.Failed
+}
+
+// MayHoldByHarm reports whether a passed condition could have been false if more clients had been served.
+func MayHoldByHarm(c *topology.Check, passed *CheckResult) bool {
+	if passed.Value == nil || c.Metric.Prefix == condition.ProgramPrefix {
+		return false
 	}
-	better := condition.Between(0, *result.Value, "")
+	return c.Check(withLessHarm(c, *passed.Value)).Outcome != outcome.Passed
+}
+
+// withLessHarm returns the values that the metric could have had if more requests had succeeded.
+func withLessHarm(c *topology.Check, observed float64) condition.Observation {
 	countsNodeConnections := c.Metric.Prefix != condition.GroupPrefix && !c.Metric.Counter
-	if countsNodeConnections || slices.Contains([]string{"connected", "connections", "working", "records", "responses"}, c.Metric.Name) {
-		better = condition.Between(*result.Value, math.Inf(1), "")
+	countsSuccesses := slices.Contains([]string{"connected", "connections", "working", "records", "responses"}, c.Metric.Name)
+	switch {
+	case !countsNodeConnections && !countsSuccesses:
+		return condition.Between(0, observed, "")
+	case c.Metric.Unit == condition.Share:
+		return condition.Between(observed, condition.Whole, "")
 	}
-	return c.Check(better).Outcome != outcome.Failed
+	return condition.Between(observed, math.Inf(1), "")
 }
