@@ -31,7 +31,8 @@ type Result struct {
 	Seen      string     `json:"seen,omitempty"` // "allow" or "deny"; "" if no decision was observed
 	Rule      string     `json:"rule"`           // the ACL or setting that decides according to the lab file
 	// Outcome is failed if the broker decided otherwise, or the expected ACL is not one that decides. It is skipped if the
-	// check cannot or may not send a request that shows the decision, and inconclusive after an error.
+	// check cannot or may not send a request that shows the decision, and inconclusive after an error, or if the
+	// file's ACLs contradict an expectation that was not seen to fail.
 	Outcome outcome.Outcome `json:"outcome"`
 	Why     string          `json:"why,omitempty"`     // explains the outcome, unless the decision passed
 	Request string          `json:"request,omitempty"` // the API that was called, or "authorized operations"
@@ -72,7 +73,11 @@ func (b *Book) CheckLab(ctx context.Context, lab *netlab.Lab, progress func(done
 	}
 	target := newLabTarget(lab, broker, b.listeners)
 	b.observeVersion(kafkaversion.ForNode(b.Node.Version))
-	return b.check(ctx, target, progress)
+	results, err := b.check(ctx, target, progress)
+	if err == nil {
+		b.doubtContradicted(results)
+	}
+	return results, err
 }
 
 // Cluster describes an existing cluster that is not a lab, and the client that checks it.

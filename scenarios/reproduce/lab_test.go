@@ -244,11 +244,15 @@ func TestADenialThatKafkaBypassesNeverPasses(t *testing.T) {
 	acls := []acl.Binding{allowOn(acl.Cluster, acl.ClusterName, "User:ops", acl.Create), allowOn(acl.Topic, "pay", "User:ops", acl.Describe), deny(allowOn(acl.Topic, "pay", "User:ops", acl.Create))}
 	in, _ := initLab(t, "bypass", acls, productionProperties)
 	text := string(must(os.ReadFile(in.lab))(t))
-	for expected, want := range map[string]outcome.Outcome{"deny": outcome.Skipped, "allow": outcome.Passed} {
+	for expected, want := range map[string]outcome.Outcome{"deny": outcome.Inconclusive, "allow": outcome.Passed} {
 		writeTo(t, "", in.lab, text+"  - {principal: 'User:ops', from: 203.0.113.1, resource: 'Topic:pay', operations: {CREATE: "+expected+"}}\n")
 		var doc checkOutput
-		if err := json.Unmarshal([]byte(mustRun(t, binaryPath(t), "check", in.lab, "--format", "json").stdout), &doc); err != nil {
+		r := run(t, binaryPath(t), "check", in.lab, "--format", "json")
+		if err := json.Unmarshal([]byte(r.stdout), &doc); err != nil {
 			t.Fatal(err)
+		}
+		if passes := r.ExitCode() == 0; passes != (want == outcome.Passed) {
+			t.Errorf("CREATE expected as %s: exit %d, want the status of %s", expected, r.ExitCode(), want)
 		}
 		if last := doc.Results[len(doc.Results)-1]; last.Outcome != want || doc.Coverage.Exercised != 2 {
 			t.Errorf("CREATE expected as %s: %+v, %s, want %s and the DENY not exercised", expected, last, doc.Coverage, want)
@@ -260,16 +264,16 @@ func TestADenialThatKafkaBypassesNeverPasses(t *testing.T) {
 	}
 }
 
-func TestADenialOfDeleteIsUnprovenBesideAllOnTheCluster(t *testing.T) {
+func TestADenialOfDeleteIsInconclusiveBesideAllOnTheCluster(t *testing.T) {
 	acls := []acl.Binding{allowOn(acl.Cluster, acl.ClusterName, "User:ops", acl.All), deny(allowOn(acl.Topic, "pay", "User:ops", acl.Delete))}
 	in, _ := initLab(t, "deletion", acls, productionProperties)
 	const row = "  - {principal: 'User:ops', from: 203.0.113.1, resource: 'Topic:pay', operations: {DELETE: deny}}\n"
 	writeTo(t, "", in.lab, string(must(os.ReadFile(in.lab))(t))+row)
 	var doc checkOutput
-	if err := json.Unmarshal([]byte(mustRun(t, binaryPath(t), "check", in.lab, "--format", "json").stdout), &doc); err != nil {
+	if err := json.Unmarshal([]byte(run(t, binaryPath(t), "check", in.lab, "--format", "json").stdout), &doc); err != nil {
 		t.Fatal(err)
 	}
-	if last := doc.Results[len(doc.Results)-1]; last.Outcome != outcome.Skipped || doc.Coverage.Exercised != 1 {
-		t.Errorf("check = %+v, %s, want unproven and the DENY not exercised", last, doc.Coverage)
+	if last := doc.Results[len(doc.Results)-1]; last.Outcome != outcome.Inconclusive || doc.Coverage.Exercised != 1 {
+		t.Errorf("check = %+v, %s, want inconclusive and the DENY not exercised", last, doc.Coverage)
 	}
 }

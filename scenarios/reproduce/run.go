@@ -23,7 +23,7 @@ type Run struct {
 	Results   []Result
 	Coverage  Coverage
 	Notes     []string // assumptions that the results depend on
-	Unchecked []string // what the lab does not show about its config-files
+	Unchecked []string // why a broker with one of the lab's config-files may decide otherwise
 	Mistakes  []string // of those files, with which the real broker would not work
 	Started   time.Time
 	Err       error // why the check did not start or end properly, or nil
@@ -44,7 +44,7 @@ func (r *Run) Verdict() outcome.Verdict {
 	return outcome.Verdict{
 		Outcome: outcome.Passed,
 		Reason:  fmt.Sprintf("%d of %s as expected, %s", counts[outcome.Passed], decisions, r.Coverage),
-		Partial: counts[outcome.Skipped] > 0 || !coversAll || len(r.Unchecked) > 0,
+		Partial: counts[outcome.Skipped] > 0 || !coversAll,
 	}.WithError(r.doubt())
 }
 
@@ -60,6 +60,8 @@ func (r *Run) doubt() error {
 			counts[outcome.Inconclusive], len(r.Results), r.Results[first].Why)
 	case len(r.Mistakes) > 0:
 		return errors.New(textfmt.Printable(r.Mistakes[0]))
+	case len(r.Unchecked) > 0:
+		return errors.New(textfmt.Printable(r.Unchecked[0]))
 	case !r.OnCluster && slices.Contains(r.Notes, serverconfig.IgnoredACLs):
 		return errors.New("no result holds for the source, which has no authorizer and allows every request: " +
 			"to test the ACLs before you enable one, give lab init --set authorizer.class.name=" + broker.StandardAuthorizer)

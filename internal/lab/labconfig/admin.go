@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -28,25 +29,29 @@ const (
 // credentials.
 func WithAdmin(written *topology.Lab) *topology.Lab {
 	lab := netlab.Localize(written)
-	admin := topology.User{Name: AdminUser, Password: topology.DefaultPassword(AdminUser)}
 	for _, name := range lab.ClientBrokers() {
 		n := lab.NodeNamed(name)
 		if !needsAdmin(n) {
 			continue
 		}
-		l := topology.Listener{Name: AdminListener, Protocol: "SASL_PLAINTEXT", Port: FreePort(n.Ports)}
-		n.Listeners = append(n.Listeners, l)
-		n.Ports = append(n.Ports, l.Port)
-		slices.Sort(n.Ports)
-		AdmitSuperUser(n, AdminListener, AdminUser)
+		AddAdmin(lab, n)
 		if n.Kind == topology.Broker && n.Config["inter.broker.listener.name"]+n.Config["security.inter.broker.protocol"] == "" {
 			n.Config["inter.broker.listener.name"] = AdminListener // the default would exempt a client listener from limits
 		}
-		if !slices.Contains(lab.Users, admin) {
-			lab.Users = append(lab.Users, admin)
-		}
 	}
 	return lab
+}
+
+// AddAdmin gives a broker of the lab the [AdminListener], on which [AdminUser] logs in with PLAIN as a super user.
+func AddAdmin(lab *topology.Lab, n *topology.Node) {
+	l := topology.Listener{Name: AdminListener, Protocol: "SASL_PLAINTEXT", Port: FreePort(n.Ports)}
+	n.Listeners = append(n.Listeners, l)
+	n.Ports = append(n.Ports, l.Port)
+	slices.Sort(n.Ports)
+	AdmitSuperUser(n, AdminListener, AdminUser)
+	if admin := (topology.User{Name: AdminUser, Password: topology.DefaultPassword(AdminUser)}); !slices.Contains(lab.Users, admin) {
+		lab.Users = append(lab.Users, admin)
+	}
 }
 
 func needsAdmin(n *topology.Node) bool {
@@ -86,10 +91,14 @@ func DefaultSuperUser(n *topology.Node, principal string) string {
 		`or set super.users: "" under config`, principal)
 }
 
-// Unchecked returns what the expected decisions of a lab do not show about its config-files.
+// Unchecked returns the reasons why a broker with one of the lab's config-files may decide otherwise than the lab does
+// about the expected decisions.
 func Unchecked(written *topology.Lab) []string {
 	lab := netlab.Localize(written)
-	lines := Replaced(lab).Unchecked()
+	keepsDecisions := func(r topology.Replacement) bool {
+		return r.Key != authorizerKey && keyclass.Of(r.Key) != keyclass.Access
+	}
+	lines := slices.DeleteFunc(Replaced(lab), keepsDecisions).Unchecked()
 	for _, name := range lab.ClientBrokers() {
 		n := lab.NodeNamed(name)
 		for i := range lab.Expect {
