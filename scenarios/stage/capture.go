@@ -84,7 +84,7 @@ func newCapture(ns *netns.Handle) (*capture, error) {
 }
 
 // writePackets writes the pcap header, and then copies packets from the socket to the file until [capture.stop] sets a
-// read deadline. It truncates packets to snapLength, and drops those beyond captureLimit.
+// read deadline. It truncates packets to snapLength or before a secret, and drops those beyond captureLimit.
 func (c *capture) writePackets() error {
 	out := bufio.NewWriter(c.file)
 	const magic, ethernet = 0xa1b23c4d, 1 // this magic number selects nanosecond timestamps
@@ -101,7 +101,7 @@ func (c *capture) writePackets() error {
 	writePacket := func(packet []byte) error {
 		const recordHeaderSize = 16 // bytes: seconds, nanoseconds, captured length and original length
 		now := time.Now()
-		captured := min(len(packet), snapLength)
+		captured := min(len(cutBeforeSecret(packet)), snapLength)
 		totalBytes += recordHeaderSize + captured
 		if totalBytes > captureLimit {
 			return nil
