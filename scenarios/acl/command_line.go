@@ -12,13 +12,14 @@ import (
 
 var _ = Describe("The acls command", Label("acl"), stage.Needs(stage.Ranges), func() {
 	It("takes CIDR ranges of both families in --allow-host and --deny-host", Label(kip.CIDRACLs), func(ctx SpecContext) {
-		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4, net6))
+		s := stage.New(ctx, stage.Authorizer(), stage.Broker("super.users=User:admin"), stage.Subnet(net4, net6))
 		s.CreateTopic(ctx, "orders", 1)
 		// In each family, one address is allowed, one is denied, and one matches no ACL.
 		v4 := connectFrom(ctx, s, net4, "alice", "10.1.7.1", "10.1.7.129", "10.1.8.1")
 		v6 := connectFrom(ctx, s, net6, "alice", "fd00:1::701", "fd00:1::781", "fd00:1::801")
 
-		s.Command(ctx, "acls", "--bootstrap-server", s.Bootstrap("PLAINTEXT"),
+		s.Command(ctx, "acls", "--bootstrap-server", s.Bootstrap("SASL_PLAINTEXT"),
+			"--command-config", s.Lab().Properties("SASL_PLAINTEXT", "admin"),
 			"--add", "--operation", "Read", "--topic", "orders",
 			"--allow-principal", "User:alice", "--allow-host", "10.1.7.0/24", "--allow-host", "fd00:1::700/120",
 			"--deny-principal", "User:alice", "--deny-host", "10.1.7.128/25", "--deny-host", "fd00:1::780/121")

@@ -85,7 +85,7 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("is allowed for a super user from any address despite DENY ACLs, like every other request", func(ctx SpecContext) {
-		s := stage.New(ctx, stage.Authorizer(), stage.Broker("super.users=User:admin; "+stage.Anonymous),
+		s := stage.New(ctx, stage.Authorizer(), stage.Broker("super.users=User:admin; User:carol"),
 			stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "deny * ALL Topic:*", "deny admin ALL Topic:orders", "deny * ALL Cluster", "deny * ALL Group:*",

@@ -26,7 +26,7 @@ var _ = Describe("For topics, groups, transactional IDs and the cluster", Label(
 // and that a super user is exempt. wideHost must match all four addresses, and narrowHosts must match only 10.1.7.0 and
 // 10.1.7.255.
 func checkRequests(ctx SpecContext, wideHost string, narrowHosts []string, extraProbes ...probe) {
-	s := stage.New(ctx, stage.Authorizer(), stage.Broker("super.users=User:admin;"+stage.Anonymous), stage.Subnet(net4))
+	s := stage.New(ctx, stage.Authorizer(), stage.Broker("super.users=User:admin"), stage.Subnet(net4))
 	s.CreateTopic(ctx, "orders", 1)
 	inside, outside := []string{"10.1.7.0", "10.1.7.255"}, []string{"10.1.6.255", "10.1.8.0"}
 	alice := connectFrom(ctx, s, net4, "alice", append(inside, outside...)...)

@@ -73,7 +73,7 @@ func runWriters(s *stage.Stage, write func(i int, w writer) error) {
 	errs := make([]error, writerCount)
 	for i := range writerCount {
 		node := 1 + i%2
-		c := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 100+i), "PLAINTEXT", stage.Nobody, failoverOptions()...)
+		c := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 100+i), "SASL_PLAINTEXT", "admin", failoverOptions()...)
 		running.Go(func() {
 			defer c.Close()
 			broker := s.Broker(node).Of(c) // sends requests to that node through c

@@ -17,7 +17,7 @@ func newCluster(ctx SpecContext, options ...stage.Option) *stage.Stage {
 	GinkgoHelper()
 	s := stage.New(ctx, append([]stage.Option{
 		stage.Brokers(3), stage.Subnet(clientNet), stage.Authorizer(),
-		stage.Broker("broker.heartbeat.interval.ms=500", "broker.session.timeout.ms=3000"),
+		stage.Broker("super.users=User:admin", "broker.heartbeat.interval.ms=500", "broker.session.timeout.ms=3000"),
 	}, options...)...)
 	rules := []string{
 		"allow alice WRITE Topic:" + topic, "allow alice DESCRIBE Topic:" + topic, "allow bob READ Topic:" + topic,

@@ -82,7 +82,7 @@ var _ = Describe("A cluster in front of Apache Kafka", Label("cluster", stage.Lo
 // newAdminClient returns a super user's client. Its seeds also reach the brokers that are not advertised.
 func newAdminClient(s *stage.Stage) *kgo.Client {
 	GinkgoHelper()
-	return s.Client(clientNet, "10.1.0.250", "PLAINTEXT", stage.Nobody)
+	return s.Client(clientNet, "10.1.0.250", "SASL_PLAINTEXT", "admin")
 }
 
 // expectProxiesInUse waits until every proxy broker advertises exactly these brokers, they all list their groups, and

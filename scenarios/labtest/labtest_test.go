@@ -221,10 +221,11 @@ func TestBadInputFailsTheTestAndNamesTheValue(t *testing.T) {
 	t.Parallel()
 	needLabs(t)
 	for text, want := range map[string]string{
-		"\nnodes: {b: {kind: broker, config: {max.conections: 1}}}": "lab file:2: max.conections",
-		"nodes: {b: {kind: brokr}}":                                 "brokr",
-		"nodes: {b: {kind: kafka, version: 3.7.0}}":                 "kafka fetch 3.7.0",
-		"nodes: {b: {kind: broker}}\nsteps: [{restart: b}]":         "steps",
+		"\nnodes: {b: {kind: broker, config: {max.conections: 1}}}":    "lab file:2: max.conections",
+		"nodes: {b: {kind: broker, config: {min.insync.replicas: 2}}}": "min.insync.replicas",
+		"nodes: {b: {kind: brokr}}":                                    "brokr",
+		"nodes: {b: {kind: kafka, version: 3.7.0}}":                    "kafka fetch 3.7.0",
+		"nodes: {b: {kind: broker}}\nsteps: [{restart: b}]":            "steps",
 	} {
 		if got := fatalError(t, func(tb testing.TB) { tb.Helper(); labtest.Start(tb, text) }); !strings.Contains(got, want) {
 			t.Errorf("Start(%q) fails with %q, want %q in it", text, got, want)

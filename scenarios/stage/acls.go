@@ -16,8 +16,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// Authorizer enables ACL checks with the standard authorizer. It adds the [Anonymous] principal to the super users,
-// because the stage's admin client does not authenticate.
+// Authorizer enables ACL checks with the standard authorizer. No client of the spec is a super user, unless [Broker]
+// sets super.users. The stage's admin client is one: it logs in as brokerlab-admin, on a listener of its own.
 func Authorizer() Option {
 	return func(s *settings) {
 		s.config["authorizer.class.name"] = broker.StandardAuthorizer

@@ -20,7 +20,7 @@ type settings struct {
 	users       []string                      // in addition to the default ones
 	links       map[string]*topology.FileLink // by prefix
 	exposed     []string                      // the security protocols of the ports on loopback
-	authorizer  bool                          // the admin client must be a super user
+	authorizer  bool                          // the admin client must log in as a super user
 	allowLeaks  bool
 	clusterSize int                      // number of brokers; 0 means one standalone broker
 	proxyMode   bool                     // the brokers run in front of Apache Kafka
@@ -28,7 +28,8 @@ type settings struct {
 }
 
 // Broker sets keys in the broker's server.properties. Each property is given as key=value. A misspelled key
-// fails the spec. Any other key that the broker does not know is named in the report.
+// fails the spec, and so does one that clients could notice and the target does not apply. Any other key that the
+// broker does not know is named in the report.
 func Broker(properties ...string) Option {
 	return func(s *settings) {
 		for _, property := range properties {
@@ -85,8 +86,8 @@ func newSettings(options []Option) *settings {
 	for _, option := range options {
 		option(s)
 	}
-	if s.authorizer {
-		s.addSuperUser(Anonymous)
+	if _, isSet := s.config["super.users"]; s.authorizer && !isSet {
+		s.config["super.users"] = "" // removes the lab's default
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(s.links)) {
 		if !slices.Contains(s.prefixes, prefix) {
@@ -94,16 +95,4 @@ func newSettings(options []Option) *settings {
 		}
 	}
 	return s
-}
-
-// addSuperUser adds a principal to super.users.
-func (s *settings) addSuperUser(principal string) {
-	const key = "super.users"
-	listed := string(s.config[key])
-	for other := range strings.SplitSeq(listed, ";") {
-		if strings.TrimSpace(other) == principal {
-			return
-		}
-	}
-	s.config[key] = topology.Text(strings.TrimPrefix(listed+";"+principal, ";"))
 }

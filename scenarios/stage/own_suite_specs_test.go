@@ -65,6 +65,18 @@ var _ = Describe("A correct spec", Label("correct"), func() {
 		Entry("after it", stage.Authorizer(), stage.Broker("super.users=User:bob"), SpecTimeout(time.Minute)),
 	)
 
+	It("applies ACLs to clients that do not authenticate", func(ctx SpecContext) {
+		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(office), stage.Broker("sasl.enabled.mechanisms=SCRAM-SHA-512"))
+		s.CreateTopic(ctx, "orders", 1)
+		for _, listener := range []string{"PLAINTEXT", "SSL"} {
+			Expect(produce(ctx, s.Client(office, "10.20.0.7", listener, stage.Nobody))).
+				To(MatchError(kerr.TopicAuthorizationFailed), "error of an anonymous client on %s", listener)
+		}
+		Expect(produce(ctx, s.Client(office, "10.20.0.7", "SSL", "admin"))).To(MatchError(kerr.TopicAuthorizationFailed))
+		s.Grant(ctx, "allow ANONYMOUS WRITE Topic:orders")
+		Expect(produce(ctx, s.Client(office, "10.20.0.7", "PLAINTEXT", stage.Nobody))).To(Succeed())
+	}, SpecTimeout(time.Minute))
+
 	It("connects its own client over a slow link, and through loopback", func(ctx SpecContext) {
 		if err := netlab.ProbeLinks(); err != nil {
 			Skip(err.Error())
@@ -145,6 +157,10 @@ var _ = Describe("A correct spec", Label("correct"), func() {
 var _ = Describe("A faulty spec", Label("faulty"), func() {
 	It("misspells a key", func(ctx SpecContext) {
 		stage.New(ctx, stage.Broker("max.conections.per.ip=2"))
+	}, SpecTimeout(time.Minute))
+
+	It("sets a key that the broker does not apply", func(ctx SpecContext) {
+		stage.New(ctx, stage.Broker("min.insync.replicas=2"))
 	}, SpecTimeout(time.Minute))
 
 	It("names an unknown user", func(ctx SpecContext) {

@@ -126,6 +126,7 @@ func TestAFaultySpecFailsWithItsOwnCause(t *testing.T) {
 	}
 	g.Expect(messages).To(And(
 		HaveKeyWithValue("misspells a key", ContainSubstring("max.connections.per.ip")),
+		HaveKeyWithValue("sets a key that the broker does not apply", ContainSubstring("min.insync.replicas")),
 		HaveKeyWithValue("names an unknown user", ContainSubstring("admin, alice, bob")),
 		HaveKeyWithValue("leaves a file open", ContainSubstring("service.log")),
 		HaveKeyWithValue("polls until its deadline has passed", ContainSubstring("still connected")),

@@ -20,6 +20,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/templab"
 	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -110,7 +111,7 @@ func New(ctx SpecContext, options ...Option) *Stage {
 			b.observeKafka(ctx)
 		}
 	}
-	s.connectAdmin(ctx)
+	s.connectAdmin(ctx, setup)
 	s.startSampling()
 	DeferCleanup(s.saveEvidence)
 	s.verifyKIPs(ctx)
@@ -128,6 +129,14 @@ func (s *Stage) startLab(ctx context.Context, setup *settings) {
 	setup.exposePorts(ctx, nodes, brokerNames)
 	labTopology, err := setup.labFile(name, nodes).Resolve("")
 	Expect(err).NotTo(HaveOccurred())
+	if unapplied, _ := labconfig.Unapplied(labTopology); len(unapplied) > 0 {
+		Fail("stage.Broker: " + strings.Join(unapplied, "\n"))
+	}
+	if setup.authorizer {
+		for _, broker := range brokerNames {
+			labconfig.AddAdmin(labTopology, labTopology.NodeNamed(broker))
+		}
+	}
 	watchInputs(labTopology)
 	options := netlab.Options{
 		Binary: binary, Temporary: true, Progress: func(line string) { GinkgoWriter.Println(line) },
@@ -188,20 +197,26 @@ func (s *Stage) printLogs() {
 	}
 }
 
-// connectAdmin creates the admin client, which connects over plaintext from the admin subnet, and waits until every
-// broker responds.
-func (s *Stage) connectAdmin(ctx context.Context) {
+// connectAdmin creates the admin client, which connects without TLS from the admin subnet, and waits until every broker
+// responds. It logs in only if the brokers have an authorizer.
+func (s *Stage) connectAdmin(ctx context.Context, setup *settings) {
 	GinkgoHelper()
-	seeds := strings.Split(s.Bootstrap(s.plaintextListener()), ",")
 	keys := protocol.DefaultKeys()
 	keys.ListClientConnections = Target().kips().ListRequest().Key()
-	var err error
-	s.client, err = kgo.NewClient(
-		kgo.SeedBrokers(seeds...),
+	options := []kgo.Opt{
 		kgo.Dialer(s.adminSubnet.Dialer(netip.Addr{})),
 		kgo.ClientID("stage"),
 		admin.Versions(protocol.DefaultKeys(), keys),
-	)
+	}
+	listener := labconfig.AdminListener
+	if setup.authorizer {
+		options = append(options, kgo.SASL(s.login(labconfig.AdminUser)))
+	} else {
+		listener = s.plaintextListener()
+	}
+	seeds := strings.Split(s.Bootstrap(listener), ",")
+	var err error
+	s.client, err = kgo.NewClient(append(options, kgo.SeedBrokers(seeds...))...)
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(s.client.Close)
 	s.admin, s.kadm = admin.New(s.client), kadm.NewClient(s.client)

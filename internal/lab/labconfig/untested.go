@@ -160,6 +160,13 @@ func (u *Untested) UncheckedLines() []string {
 	return slices.Concat(affecting, u.UncheckedReplacements(), u.Differences.Lines())
 }
 
+// UnappliedOverrides describes the configs that could affect clients and that the lab does not apply, except those of
+// a config-file.
+func (u *Untested) UnappliedOverrides() []string {
+	affecting, _ := u.overrides.lines()
+	return affecting
+}
+
 // UncheckedReplacements is the part of [Untested.UncheckedLines] about replaced keys.
 func (u *Untested) UncheckedReplacements() []string { return u.uncheckedReplaced.Unchecked() }
 

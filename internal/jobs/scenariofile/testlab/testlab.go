@@ -28,8 +28,8 @@ const testLabs templab.Kind = "test"
 const fileName = "lab file"
 
 // Load parses the text of a lab file for the test process with this ID, and applies [stage.TargetVariable]. The lab
-// gets a name that no other lab has. Load refuses what a test could pass without: steps, a config key that no broker
-// would use, and a Kafka release that is not installed.
+// gets a name that no other lab has. Load refuses what a test could pass without: steps, a config that the lab would
+// not apply, and a Kafka release that is not installed.
 func Load(text []byte, testPID int) (*topology.Lab, error) {
 	lab, err := topology.Parse(fileName, text)
 	if err != nil && strings.Contains(err.Error(), fileName+":1:1: name is missing") {
@@ -105,8 +105,8 @@ func Inputs(lab *topology.Lab) *templab.Inputs {
 	return &inputs
 }
 
-// checkKeys refuses the config keys of the text that have no effect. A config-file has many such keys, which only get
-// a warning.
+// checkKeys refuses the config keys of the text that have no effect, or that clients could notice and the lab does not
+// apply. A config-file has many such keys, which only get a warning, unless they decide what clients may do.
 func checkKeys(written *topology.Lab) error {
 	lab := netlab.Localize(written)
 	var problems []string
@@ -116,6 +116,8 @@ func checkKeys(written *topology.Lab) error {
 		}
 	}
 	problems = slices.DeleteFunc(problems, func(p string) bool { return !strings.HasPrefix(p, fileName+":") })
+	untested := labconfig.FindUntested(lab)
+	problems = slices.Concat(problems, untested.UnappliedOverrides(), labconfig.Unchecked(written))
 	if len(problems) == 0 {
 		return nil
 	}
