@@ -145,7 +145,7 @@ subnets: {dc: {cidr: 10.1.0.0/24}}
 clients: {old: {count: 5, listener: SSL}, new: {count: 5, listener: SSL}}
 steps:
   - {connect: old, until: {connected: 5}}
-  - {connect: new, until: {kernel.tls: 10, mismatches: 5}, timeout: 10s}
+  - {connect: new, until: {kernel.tls: 10, mismatches: 5}, timeout: 10s, assert: {new.waiting: 5}}
   - {disconnect: new, until: {mismatches: 1}, timeout: 10s, assert: {kernel.tls: 10}}
 `))
 	if code != 0 {
