@@ -147,17 +147,21 @@ func plainProduce() *kmsg.ProduceRequest {
 	return req
 }
 
-func TestProxyKeepsServingAConnectionAfterLosingItsBatchWithoutProducerID(t *testing.T) {
+// A direct connection would have been cut. The third request must not overtake the retries of the first two.
+func TestProxyClosesAConnectionAfterLosingItsBatchWithoutProducerID(t *testing.T) {
 	t.Parallel()
 	k := startSlowKafka(t)
 	req := plainProduce()
+	frame := encodeRequest(req)
 	k.dropResponses.Store(true)
-	r := k.sendWhileResponsesAreHeld(t, 1, encodeRequest(req))
-	wantProduced(r, req, kerr.RequestTimedOut.Code, 0)
+	k.sendWhileResponsesAreHeld(t, 2, frame, frame, frame).wantClosedWithoutResponse("a lost batch")
+	if n := k.received.Load() / fullBatch; n != 2 {
+		t.Errorf("Kafka got %d requests, want 2: none behind the lost ones", n)
+	}
 	k.dropResponses.Store(false)
-	testenv.Eventually(t, "a retry on the same connection is written", func() bool {
-		return roundTrip[*kmsg.ProduceResponse](r, req).Topics[0].Partitions[0].ErrorCode == 0
-	})
+	if code := roundTrip[*kmsg.ProduceResponse](login(t, k.proxy, "alice"), req).Topics[0].Partitions[0].ErrorCode; code != 0 {
+		t.Errorf("the retry on a new connection = error %d, want 0", code)
+	}
 }
 
 func TestPipelinedRequestsKeepTheirOrderAndAreAuthorized(t *testing.T) {

@@ -35,8 +35,8 @@ const (
 
 // handleUnavailable handles a request that did not reach the engine or got no response from it. Most requests get a
 // retriable error. Metadata and FindCoordinator are served from cached data, and Produce and fetch requests first wait
-// for the engine. It closes the connection instead if Kafka has no retriable error for the request, or if part of the
-// response has already been streamed.
+// for the engine. It closes the connection instead if Kafka has no retriable error for the request, if part of the
+// response has already been streamed, or to keep the order of records: see [call.closeIfBatchLost].
 func (c *call) handleUnavailable(req kmsg.Request, err error) {
 	mayHaveRun := errors.Is(err, link.ErrUnanswered)
 	code := c.unavailableError(req, mayHaveRun)

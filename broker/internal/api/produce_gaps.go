@@ -13,8 +13,7 @@ import (
 // the gap in their sequence numbers. librdkafka would then start a new producer epoch and resend batches that may
 // already be written. So the broker fails those batches too, until the client has had time to see the first error.
 //
-// Batches without a producer ID are not held back, so they can overtake the retry of a failed batch. Closing the
-// connection would prevent that, but some clients then fail their records: see docs/internals/proxy.md.
+// For batches without a producer ID, see produce_order.go.
 
 // gapTimeout is how long the broker also fails the batches that follow a failed batch.
 const gapTimeout = 2 * time.Second
@@ -42,9 +41,14 @@ type batchSequence struct {
 	sequence int32
 }
 
-// failProduce fails a Produce with a retriable error, and records the gap that its batches leave.
+// failProduce fails a Produce with a retriable error, and records the gap that its batches leave. After a batch without
+// a producer ID, it may close the connection instead.
 func (c *call) failProduce(req *kmsg.ProduceRequest, code *kerr.Error) {
 	sess := c.session
+	sess.lostBatch = sess.lostBatch || !isIdempotent(req)
+	if c.closeIfBatchLost() {
+		return
+	}
 	if sess.gaps == nil {
 		sess.gaps = &sequenceGaps{firstFailed: map[gapKey]batchSequence{}}
 	}

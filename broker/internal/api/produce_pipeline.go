@@ -119,6 +119,10 @@ func (c *call) sendProduce(req *kmsg.ProduceRequest, onResponse func(kmsg.Respon
 		}
 	}
 	c.runInTurn(func() {
+		if c.session.lostBatch {
+			c.refuseBehindLostBatch(req)
+			return
+		}
 		if wantsResponse && c.failIfBehindGap(req) {
 			return
 		}

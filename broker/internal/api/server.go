@@ -205,6 +205,8 @@ type session struct {
 	shareSessions map[string]*shareSession
 	// the Produce batches that were recently failed, or nil; used only by the request in flight
 	gaps *sequenceGaps
+	// lostBatch is true once a batch without a producer ID has been failed. Only the request in flight uses it.
+	lostBatch bool
 	// caughtUp is true if the last Fetch response was far below its size limit, which suggests that the consumer is not
 	// lagging. Only the request in flight uses it.
 	caughtUp bool
