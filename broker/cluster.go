@@ -36,13 +36,14 @@ func (c *Config) supportedLevels() metadata.Levels {
 func (c *Config) remoteMetadataLog() *metadata.Remote {
 	return &metadata.Remote{
 		Servers: c.Metadata.Servers, Topic: cmp.Or(c.MetadataTopic, DefaultMetadataTopic),
-		Client: c.Metadata.Client.Options,
+		Client: c.Metadata.Client.Options, HiddenPrefix: DefaultMetadataTopic,
 	}
 }
 
 // connectRemoteEngine connects to the engine at engine.bootstrap.servers, sets b.engine, and returns the engine's
-// cluster ID. It fails if cluster.id is set to a different ID. If the engine is Apache Kafka and also stores the
-// metadata log, it warns of a session timeout that is too short for a leader election there.
+// cluster ID. It fails if cluster.id is set to a different ID, or if the broker would let clients bypass Kafka's ACLs
+// or authentication. If the engine is Apache Kafka and also stores the metadata log, it warns of a session timeout that
+// is too short for a leader election there.
 func (b *Broker) connectRemoteEngine(ctx context.Context) (clusterID string, err error) {
 	client := b.cfg.Engine.Client
 	b.engine, err = engine.Open(ctx, engine.Options{
@@ -50,10 +51,14 @@ func (b *Broker) connectRemoteEngine(ctx context.Context) (clusterID string, err
 		Remote: &upstream.Config{
 			Seeds: b.cfg.Engine.Servers, TLS: client.Security.TLS, SASL: client.SASL,
 			Hidden: b.cfg.isHiddenTopic, OnVersionsChanged: b.engineChanged,
+			RefuseAuthorizer: b.cfg.Authorizer == "",
 		},
 	})
 	if err != nil {
 		return "", fmt.Errorf("open topics: %w", err)
+	}
+	if b.isProxy() && b.cfg.sharesLoginByDefault() {
+		return "", errSharedLogin
 	}
 	clusterID = b.engine.ClusterID()
 	if id := b.cfg.ClusterID; id != "" && id != clusterID {

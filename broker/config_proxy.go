@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -13,6 +14,20 @@ import (
 
 // isProxy reports whether the broker's engine is Apache Kafka. A remote engine must be connected already.
 func (b *Broker) isProxy() bool { return b.cfg.Engine != nil && b.engine.IsKafka() }
+
+var errSharedLogin = errors.New(`listeners is not set, and there is no authorizer:
+anonymous clients on all addresses would use this proxy's login to Kafka.
+Set listeners, for example to PLAINTEXT://127.0.0.1:9092`)
+
+// sharesLoginByDefault reports whether the default listener would let anybody use the broker's credentials for its
+// remote engine. c.Engine must not be nil.
+func (c *Config) sharesLoginByDefault() bool {
+	client := c.Engine.Client
+	hasCertificate := client.Security.TLS != nil && len(client.Security.TLS.Certificates) > 0
+	hasLogin := client.SASL != nil || hasCertificate
+	hasDefaultListener := c.Properties != nil && c.Properties["listeners"] == ""
+	return hasLogin && hasDefaultListener && c.Authorizer == ""
+}
 
 // isAppliedByProxy reports whether a broker in front of Apache Kafka applies a config itself. All other configs are
 // Kafka's, including unknown ones, which may belong to a plugin or to a later version.

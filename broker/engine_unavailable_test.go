@@ -3,10 +3,10 @@ package broker_test
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"slices"
 	"strconv"
-	"sync"
 	"testing"
 	"time"
 
@@ -229,11 +229,7 @@ func TestRecordsProducedDuringEngineRestartAreWrittenAfterwards(t *testing.T) {
 // would otherwise refuse the later batches because of the gap in sequence numbers.
 func TestLaterBatchesTimeOutUntilTimedOutBatchIsRetried(t *testing.T) {
 	t.Parallel()
-	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(kafka.Close)
+	kafka := startFakeKafka(t, kfake.SeedTopics(1, "t"))
 	_, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	b, _ := startStoppable(t, proxyConfig(t, 0, kafka.ListenAddrs()[0], metadata))
 	r := dial(t, b.Addr("PLAINTEXT"))
@@ -294,20 +290,15 @@ func wantClosedForUnavailableEngine(t *testing.T, r *rawConn, b *broker.Broker, 
 	})
 }
 
-// A batch that was in flight when the Kafka node failed may have been written. It therefore gets a different error than
-// a batch that was never sent.
+// An idempotent batch that was in flight when the Kafka node failed may have been written. It therefore gets a different
+// error than a batch that was never sent.
 func TestProduceWithLostResponseGetsRequestTimedOut(t *testing.T) {
 	t.Parallel()
-	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	stopKafka := sync.OnceFunc(kafka.Close)
-	t.Cleanup(stopKafka)
+	kafka := startFakeKafka(t, kfake.SeedTopics(1, "t"))
 	_, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	b, _ := startStoppable(t, proxyConfig(t, 0, kafka.ListenAddrs()[0], metadata))
 	produce := func() int16 {
-		req := &kmsg.ProduceRequest{Version: 9, Acks: -1, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch("v")}}}}}
+		req := idempotentProduce(0, 1)
 		return roundTrip[*kmsg.ProduceResponse](dial(t, b.Addr("PLAINTEXT")), req).Topics[0].Partitions[0].ErrorCode
 	}
 	if code := produce(); code != 0 {
@@ -319,6 +310,31 @@ func TestProduceWithLostResponseGetsRequestTimedOut(t *testing.T) {
 	if code := produce(); code != kerr.RequestTimedOut.Code {
 		t.Errorf("Produce without an answer = error %d, want REQUEST_TIMED_OUT", code)
 	}
-	stopKafka()
+	kafka.Close()
 	testenv.Eventually(t, "the broker knows", func() bool { return produce() == kerr.NotLeaderForPartition.Code })
+}
+
+// During the outage the connection stays open, because a fenced broker would refuse a new one.
+func TestAConnectionThatLostABatchIsClosedOnceTheEngineIsBack(t *testing.T) {
+	t.Parallel()
+	const nodes = 3
+	cfg := broker.EngineConfig{Listen: restartHost + ":" + strconv.Itoa(freePorts(t, 1+nodes)), Dir: t.TempDir()}
+	bootstrap, _, stop := startEngine(t, cfg)
+	var log searchableLog
+	b, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, bootstrap), broker.WithLog(slog.New(slog.NewTextHandler(&log, nil))))
+	producer, idle := dial(t, b.Addr("PLAINTEXT")), dial(t, b.Addr("PLAINTEXT"))
+	roundTrip[*kmsg.ApiVersionsResponse](producer, versionsRequest(0))
+	roundTrip[*kmsg.ApiVersionsResponse](idle, versionsRequest(0))
+	stop()
+	testenv.Eventually(t, "the broker is fenced", func() bool { return log.has("this broker is fenced") })
+	req := plainProduce()
+	for range 2 {
+		if code := roundTrip[*kmsg.ProduceResponse](producer, req).Topics[0].Partitions[0].ErrorCode; code != kerr.RequestTimedOut.Code {
+			t.Errorf("Produce in the outage = error %d, want REQUEST_TIMED_OUT", code)
+		}
+	}
+	startEngine(t, cfg)
+	req.TimeoutMillis = 60_000 // the broker holds the request until the client can reconnect
+	wantClosedForUnavailableEngine(t, producer, b, req)
+	roundTrip[*kmsg.ProduceResponse](idle, req) // this connection has lost nothing
 }

@@ -34,7 +34,7 @@ func startUpstream(t *testing.T, properties ...string) (string, *rawConn) {
 }
 
 const (
-	visibleMetadataTopic = "metadata.topic=proxies"
+	visibleMetadataTopic = "proxies"
 	privateMetadataLog   = "metadata.bootstrap.servers="
 )
 
@@ -155,7 +155,8 @@ func TestAThrottledHeartbeatCausesAWarningThatNamesTheQuota(t *testing.T) {
 		t.Run(quota, func(t *testing.T) {
 			t.Parallel()
 			upstream, kafka := startUpstream(t)
-			_, warnings := startProxyOf(t, upstream, visibleMetadataTopic, "broker.heartbeat.interval.ms=50")
+			createMetadataTopic(t, upstream, visibleMetadataTopic)
+			_, warnings := startProxyOf(t, upstream, "metadata.topic="+visibleMetadataTopic, "broker.heartbeat.interval.ms=50")
 			if warnings.has(quota) {
 				t.Error("the proxy warned of a quota that is not set")
 			}
@@ -168,11 +169,7 @@ func TestAThrottledHeartbeatCausesAWarningThatNamesTheQuota(t *testing.T) {
 func TestMetadataTopicsWithOneReplicaCauseAWarning(t *testing.T) {
 	t.Parallel()
 	for brokers, want := range map[int]bool{1: true, 2: false} {
-		kafka, err := kfake.NewCluster(kfake.NumBrokers(brokers))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(kafka.Close)
+		kafka := startFakeKafka(t, kfake.NumBrokers(brokers))
 		_, warnings := startProxyOf(t, kafka.ListenAddrs()[0], "node.id=0")
 		if got := warnings.has(`topics="[` + broker.DefaultMetadataTopic); got != want {
 			t.Errorf("warned with %d Kafka brokers = %t, want %t", brokers, got, want)

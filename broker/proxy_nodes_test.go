@@ -18,9 +18,7 @@ import (
 // startProxiesOfKafka starts the proxies 0, 1 and 2 in front of a cluster that they take for Apache Kafka.
 func startProxiesOfKafka(t *testing.T) (kafka *kfake.Cluster, proxies []*broker.Broker) {
 	t.Helper()
-	kafka, err := kfake.NewCluster(kfake.NumBrokers(3))
-	NewWithT(t).Expect(err).NotTo(HaveOccurred())
-	t.Cleanup(kafka.Close)
+	kafka = startFakeKafka(t, kfake.NumBrokers(3))
 	_, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	for node := range 3 {
 		b, _ := startStoppable(t, proxyConfig(t, node, kafka.ListenAddrs()[0], metadata, "broker.session.timeout.ms=30000"))

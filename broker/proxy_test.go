@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -96,11 +95,7 @@ func TestAcksZeroProducePassesThroughAProxy(t *testing.T) {
 func TestProxyForwardsThrottleTimeButNotUpstreamKey93(t *testing.T) {
 	t.Parallel()
 	const throttleMillis = 1234
-	kafka, err := kfake.NewCluster(kfake.NumBrokers(1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(kafka.Close)
+	kafka := startFakeKafka(t)
 	kafka.ControlKey(kmsg.ListGroups.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		kafka.KeepControl()
 		return &kmsg.ListGroupsResponse{Version: req.GetVersion(), ThrottleMillis: throttleMillis}, nil, true
@@ -108,7 +103,7 @@ func TestProxyForwardsThrottleTimeButNotUpstreamKey93(t *testing.T) {
 	kafka.ControlKey(kmsg.ApiVersions.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		kafka.KeepControl()
 		resp := &kmsg.ApiVersionsResponse{Version: req.GetVersion(), ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: 93, MaxVersion: 5}}}
-		for key, maxVersion := range map[kmsg.Key]int16{kmsg.Metadata: 12, kmsg.ApiVersions: 4, kmsg.ListGroups: 4} {
+		for key, maxVersion := range map[kmsg.Key]int16{kmsg.Metadata: 12, kmsg.ApiVersions: 4, kmsg.ListGroups: 4, kmsg.DescribeACLs: 3} {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: maxVersion})
 		}
 		return resp, nil, true

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kfake"
-
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
@@ -37,11 +35,7 @@ func TestShortSessionTimeoutInFrontOfKafkaCausesAWarning(t *testing.T) {
 	for session, warned := range map[string]bool{"9000": true, "30000": false} {
 		t.Run(session, func(t *testing.T) {
 			// This fake cluster does not identify as a brokerlab engine, so the broker treats it as Kafka.
-			kafka, err := kfake.NewCluster(kfake.NumBrokers(1))
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(kafka.Close)
+			kafka := startFakeKafka(t)
 			cfg, err := broker.LoadConfig("", []string{
 				"node.id=0", "listeners=PLAINTEXT://127.0.0.1:0", "kernel.accounting=off",
 				"engine.bootstrap.servers=" + kafka.ListenAddrs()[0], "broker.session.timeout.ms=" + session,

@@ -252,11 +252,7 @@ func TestAThrottledShareFetchKeepsOnlyItsAcknowledgements(t *testing.T) {
 // upstreamKafka starts a cluster that a broker takes for Kafka, and returns the properties of a proxy in front of it.
 func upstreamKafka(t *testing.T) (*kfake.Cluster, []string) {
 	t.Helper()
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cluster.Close)
+	cluster := startFakeKafka(t)
 	_, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	return cluster, []string{"node.id=0", "engine.bootstrap.servers=" + cluster.ListenAddrs()[0], "metadata.bootstrap.servers=" + metadata}
 }

@@ -96,7 +96,7 @@ func (p *proxyBench) switchToTLSUpstream(b *testing.B) {
 		b.Fatal(err)
 	}
 	p.startProxy(b, "engine.bootstrap.servers="+p.kafka.addr.String(), "engine.security.protocol=SSL",
-		"engine.ssl.truststore.type=PEM", "engine.ssl.truststore.location="+ca, "metadata.topic=encrypted")
+		"engine.ssl.truststore.type=PEM", "engine.ssl.truststore.location="+ca, "metadata.topic=__brokerlab_metadata_encrypted")
 }
 
 // startProxy starts a proxy broker. engineProperties configure its connection to Kafka.

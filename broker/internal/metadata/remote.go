@@ -28,6 +28,9 @@ type Remote struct {
 	Client []kgo.Opt
 	// IsKafka is set if the cluster is known to be Apache Kafka. A topic with one replica then causes a warning.
 	IsKafka bool
+	// HiddenPrefix is the start of the topic names that every broker hides from its clients. If it is set, a log that
+	// other clients could use does not open.
+	HiddenPrefix string
 }
 
 func (r *Remote) connect() (*kafkaClient, error) {
@@ -42,7 +45,12 @@ func openRemote(ctx context.Context, r *Remote, log *slog.Logger) (*topicLog, er
 		return nil, err
 	}
 	l := &topicLog{kafka: k, topic: r.Topic, remote: r}
-	err = l.retryUntilReachable(ctx, log, func(ctx context.Context) error { return l.ensureTopics(ctx, log) })
+	err = l.retryUntilReachable(ctx, log, func(ctx context.Context) error {
+		if exposed := l.checkExposure(ctx); exposed != nil {
+			return exposed
+		}
+		return l.ensureTopics(ctx, log)
+	})
 	if err != nil {
 		return nil, errors.Join(err, l.close())
 	}
@@ -148,13 +156,11 @@ func (l *topicLog) ensureTopic(ctx context.Context, log *slog.Logger, name strin
 	if !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return err
 	}
-	metaReq := kmsg.NewPtrMetadataRequest()
-	metaReq.Topics = []kmsg.MetadataRequestTopic{} // an empty list requests no topics, only the brokers
-	meta, err := metaReq.RequestWith(ctx, l.kafka.client)
+	brokers, err := l.listBrokers(ctx)
 	if err != nil {
-		return fmt.Errorf("find the brokers of the metadata log: %w", err)
+		return err
 	}
-	replicas := min(len(meta.Brokers), 3)
+	replicas := min(len(brokers), 3)
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic = name
 	t.NumPartitions = 1
@@ -189,6 +195,20 @@ func (l *topicLog) ensureTopic(ctx context.Context, log *slog.Logger, name strin
 		return fmt.Errorf("create topic %s: %w", name, err)
 	}
 	return nil
+}
+
+// listBrokers returns the cluster's live brokers. It fails if there are none.
+func (l *topicLog) listBrokers(ctx context.Context) ([]kmsg.MetadataResponseBroker, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{} // an empty list requests no topics, only the brokers
+	resp, err := req.RequestWith(ctx, l.kafka.client)
+	if err != nil {
+		return nil, fmt.Errorf("find the brokers of the metadata log: %w", err)
+	}
+	if len(resp.Brokers) == 0 {
+		return nil, errors.New("the cluster of the metadata log lists no broker")
+	}
+	return resp.Brokers, nil
 }
 
 // checkTopic returns a permanentError if an existing topic's cleanup policy or retention differs from the given

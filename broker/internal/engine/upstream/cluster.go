@@ -39,6 +39,8 @@ type Config struct {
 	SASL sasl.Mechanism
 	// Hidden reports whether a topic is hidden from clients. If it is nil, no topic is hidden.
 	Hidden func(topic string) bool
+	// RefuseAuthorizer makes Apache Kafka count as unreachable unless it says that it has no authorizer.
+	RefuseAuthorizer bool
 	// OnVersionsChanged is called on a new goroutine when the API versions that the engine can serve have changed.
 	OnVersionsChanged func()
 
@@ -140,6 +142,7 @@ type Cluster struct {
 	cancel         context.CancelFunc
 	watcherDone    sync.WaitGroup
 	firstConnected chan struct{} // closed when the node is reached for the first time
+	refused        chan error    // receives the watcher's first [authorizerError]
 
 	mu               sync.Mutex
 	conns            map[*pooledConn]struct{}
@@ -171,7 +174,7 @@ func Start(
 		nodeID: nodeID, config: config, log: log, panics: handler, onVersions: observer.Versions,
 		onTopics:  observer.Topics,
 		dialSlots: make(chan struct{}, maxConcurrentDials), firstConnected: make(chan struct{}),
-		conns: map[*pooledConn]struct{}{},
+		refused: make(chan error, 1), conns: map[*pooledConn]struct{}{},
 	}
 	cl.liveNodes.Store(new([]int32))
 	cl.ctx, cl.cancel = context.WithCancel(context.WithoutCancel(ctx))
@@ -214,8 +217,9 @@ func (cl *Cluster) OpenConns() int {
 // PendingBytes returns the size of the requests that have no response yet.
 func (cl *Cluster) PendingBytes() int64 { return cl.pendingBytes.Load() }
 
-// Await waits until the node has been reached once. It returns an error if ctx ends first. Meanwhile it checks the
-// latest connection error every waitLogInterval, and logs each new error.
+// Await waits until the node has been reached once. It returns an error if ctx ends first, or if the node is refused
+// because of [Config.RefuseAuthorizer]. Meanwhile it checks the latest connection error every waitLogInterval, and logs
+// each new error.
 func (cl *Cluster) Await(ctx context.Context) error {
 	tick := time.NewTicker(waitLogInterval)
 	defer tick.Stop()
@@ -225,6 +229,8 @@ func (cl *Cluster) Await(ctx context.Context) error {
 		select {
 		case <-cl.firstConnected:
 			return nil
+		case err := <-cl.refused:
+			return fmt.Errorf("%s: %w", seeds, err)
 		case <-ctx.Done():
 			return fmt.Errorf("reach node %d of the engine at %s: %s", cl.nodeID, seeds, cl.unavailableReason())
 		case <-tick.C:
@@ -365,7 +371,10 @@ func (cl *Cluster) watch() {
 // markUnavailable records err, fails the requests in flight, and makes new requests fail immediately.
 func (cl *Cluster) markUnavailable(err error) {
 	reason := err.Error()
-	cl.lastError.Store(&reason)
+	previous := cl.lastError.Swap(&reason)
+	if refusal, ok := errors.AsType[*authorizerError](err); ok && link.Deref(previous) != reason {
+		cl.reportRefusal(refusal)
+	}
 	if cl.view.Swap(nil) != nil {
 		cl.log.Warn("the engine cannot be reached", slog.Int("node", int(cl.nodeID)), slog.Any("error", err))
 		cl.closeConns(fmt.Errorf("%w: %s", link.ErrUnavailable, reason))
@@ -395,8 +404,8 @@ func (cl *Cluster) connectToNode() (*wireConn, error) {
 }
 
 // connectVia requests the metadata from address, looks up the broker's upstream node in the response, and returns a
-// connection to that node. On success it marks the cluster as available. It fails if address serves only the metadata
-// log, or if the cluster ID has changed since the last connection.
+// connection to that node. On success it marks the cluster as available. It fails if [Cluster.inspectNode] does, or
+// if the cluster ID has changed since the last connection.
 func (cl *Cluster) connectVia(address string) (_ *wireConn, err error) {
 	conn, err := cl.connect(cl.ctx, address)
 	if err != nil {
@@ -408,14 +417,7 @@ func (cl *Cluster) connectVia(address string) (_ *wireConn, err error) {
 			_ = conn.conn.Close()
 		}
 	}()
-	versions, err := cl.requestAPIVersions(conn)
-	if err != nil {
-		return nil, err
-	}
-	if hasFeature(versions, MetadataLogFeature) {
-		return nil, errors.New("this address serves only the metadata log: use it for metadata.bootstrap.servers")
-	}
-	metadata, err := cl.requestMetadata(conn)
+	versions, metadata, err := cl.inspectNode(conn)
 	if err != nil {
 		return nil, err
 	}
@@ -437,10 +439,7 @@ func (cl *Cluster) connectVia(address string) (_ *wireConn, err error) {
 		if conn, err = cl.connect(cl.ctx, view.address); err != nil {
 			return nil, fmt.Errorf("node %d at %s: %w", cl.nodeID, view.address, err)
 		}
-		if versions, err = cl.requestAPIVersions(conn); err == nil {
-			metadata, err = cl.requestMetadata(conn)
-		}
-		if err != nil {
+		if versions, metadata, err = cl.inspectNode(conn); err != nil {
 			return nil, fmt.Errorf("node %d at %s: %w", cl.nodeID, view.address, err)
 		}
 	}
@@ -448,6 +447,23 @@ func (cl *Cluster) connectVia(address string) (_ *wireConn, err error) {
 	view.engineVersion = maxFeatureVersion(versions, EngineFeature)
 	cl.markAvailable(&view, versions, metadata)
 	return conn, nil
+}
+
+// inspectNode returns the API versions and the metadata of the node at a new connection. It fails if the node serves
+// only the metadata log, or has an authorizer that the broker must not bypass.
+func (cl *Cluster) inspectNode(c *wireConn) (*kmsg.ApiVersionsResponse, *kmsg.MetadataResponse, error) {
+	versions, err := cl.requestAPIVersions(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	if hasFeature(versions, MetadataLogFeature) {
+		return nil, nil, errors.New("this address serves only the metadata log: use it for metadata.bootstrap.servers")
+	}
+	if err = cl.checkAuthorizer(c, versions); err != nil {
+		return nil, nil, err
+	}
+	metadata, err := cl.requestMetadata(c)
+	return versions, metadata, err
 }
 
 // maxFeatureVersion returns the highest supported version of a feature, or 0 if the response does not list it.
