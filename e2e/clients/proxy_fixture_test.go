@@ -34,13 +34,44 @@ func startProxiedKafka(t *testing.T, topics ...string) *proxiedKafka {
 	return k
 }
 
-// newStreamRequest returns the request for a producer that writes small records through the proxy, over SASL_SSL.
-func (k *proxiedKafka) newStreamRequest(topic string) request {
-	r := k.proxy.newRequest(transport{"SASL_SSL", "IPv4"}, "stream", topic)
-	r.Mechanism = "PLAIN" // kcat cannot log in with SCRAM: see docs/clients.md
-	r.Size = 0
-	r.TimeoutMS = 600_000
-	return r
+// streamClients returns the clients that have the "stream" operation.
+func streamClients() []client {
+	return slices.DeleteFunc(allClients(), func(c client) bool { return c.name == "kafka-tools" || c.skipReason() != "" })
+}
+
+func directTopic(c client) string  { return "direct-" + c.name }
+func proxiedTopic(c client) string { return "proxied-" + c.name }
+
+func streamTopics() (topics []string) {
+	for _, c := range streamClients() {
+		topics = append(topics, directTopic(c), proxiedTopic(c))
+	}
+	return topics
+}
+
+// newStreamRequests returns the requests for two producers of small records. One connects to the relay, and the other
+// to the proxy, over SASL_SSL.
+func (k *proxiedKafka) newStreamRequests(c client) (direct, proxied request) {
+	direct = k.kafka.newRequest(transport{"PLAINTEXT", "IPv4"}, "stream", directTopic(c))
+	direct.Bootstrap = k.relay.address
+	direct.TimeoutMS = 600_000
+	proxied = k.proxy.newRequest(transport{"SASL_SSL", "IPv4"}, "stream", proxiedTopic(c))
+	proxied.Mechanism = "PLAIN" // kcat cannot log in with SCRAM: see docs/clients.md
+	proxied.Size = 0
+	proxied.TimeoutMS = direct.TimeoutMS
+	return direct, proxied
+}
+
+// streamThroughCuts runs a fast producer, and cuts the relay's connection that carries its records several times.
+func (k *proxiedKafka) streamThroughCuts(t *testing.T, c client, r request, cuts int) streamResult {
+	t.Helper()
+	r.PauseMS = 2
+	s := k.startStream(t, c, r)
+	for range cuts {
+		k.relay.cut(t, r.ClientID+"-") // the start of each value
+		s.awaitRecords(t, 300)
+	}
+	return s.finish(t)
 }
 
 // stream is a client program that is running the "stream" operation on a topic of its own.
@@ -81,9 +112,14 @@ func (s *stream) awaitRecords(t *testing.T, n int64) {
 	})
 }
 
-// finishWithoutLoss ends the stream, checks that every record was acknowledged and is in Kafka, and returns
-// [stream.storedNumbers].
-func (s *stream) finishWithoutLoss(t *testing.T) []int {
+// streamResult counts the records of a stream.
+type streamResult struct {
+	acknowledged, failed int
+	stepsBack            int // records that Kafka has right behind a later one
+}
+
+// finish ends the stream, and checks that every acknowledged record is in Kafka.
+func (s *stream) finish(t *testing.T) streamResult {
 	t.Helper()
 	_ = s.stdin.Close()
 	lines, _ := s.awaitResult(kit.Timeout)
@@ -91,16 +127,24 @@ func (s *stream) finishWithoutLoss(t *testing.T) []int {
 	if i < 0 {
 		t.Fatalf("stream has no result; stderr: %s", kit.LastLines(s.stderr.String(), 5))
 	}
-	result := lines[i]
-	if result.Produced == 0 || len(result.Failed) > 0 {
-		t.Fatalf("stream = %s, want all records produced", result.raw)
+	if lines[i].Produced == 0 {
+		t.Fatalf("stream = %s, want records produced", lines[i].raw)
+	}
+	result := streamResult{acknowledged: lines[i].Produced}
+	for text, n := range lines[i].Failed {
+		t.Logf("%s: %d records failed: %s", s.request.Topic, n, text)
+		result.failed += n
 	}
 	numbers := s.storedNumbers(t)
-	if len(numbers) != result.Produced {
-		t.Errorf("Kafka has %d records, want the %d that were acknowledged", len(numbers), result.Produced)
+	if len(numbers) < result.acknowledged || len(numbers) > result.acknowledged+result.failed {
+		t.Errorf("Kafka has %d records, want the %d that were acknowledged", len(numbers), result.acknowledged)
 	}
-	t.Logf("%d records were acknowledged", result.Produced)
-	return numbers
+	for j := 1; j < len(numbers); j++ {
+		if numbers[j] < numbers[j-1] {
+			result.stepsBack++
+		}
+	}
+	return result
 }
 
 // storedNumbers returns the numbers of the records in Kafka, in the order of their offsets. It leaves out duplicates,
