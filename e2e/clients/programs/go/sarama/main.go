@@ -169,22 +169,26 @@ func stream(_ context.Context, r contract.Request, done func(error)) (contract.P
 	if err != nil {
 		return contract.Producer{}, err
 	}
-	var reporting sync.WaitGroup
+	var reporting, pending sync.WaitGroup
 	reporting.Go(func() {
 		for range p.Successes() {
 			done(nil)
+			pending.Done()
 		}
 	})
 	reporting.Go(func() {
 		for failure := range p.Errors() {
 			done(failure.Err)
+			pending.Done()
 		}
 	})
 	return contract.Producer{
 		Send: func(value string) {
+			pending.Add(1)
 			p.Input() <- &sarama.ProducerMessage{Topic: r.Topic, Value: sarama.StringEncoder(value)}
 		},
 		Finish: func() error {
+			pending.Wait() // closing the producer fails a batch that is being retried
 			p.AsyncClose()
 			reporting.Wait()
 			return nil
