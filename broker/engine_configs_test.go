@@ -38,6 +38,8 @@ func engineConfigCases() []engineConfigCase {
 	return []engineConfigCase{
 		{"compression.type=zstd", topicInherits("compression.type", "zstd")},
 		{"log.cleanup.policy=compact,delete", topicInherits("cleanup.policy", "compact,delete")},
+		{"log.message.timestamp.after.max.ms=7200000", topicInherits("message.timestamp.after.max.ms", "7200000")},
+		{"log.message.timestamp.before.max.ms=7200000", topicInherits("message.timestamp.before.max.ms", "7200000")},
 		{"log.message.timestamp.type=LogAppendTime", topicInherits("message.timestamp.type", "LogAppendTime")},
 		{"log.retention.hours=2", topicInherits("retention.ms", "7200000")},
 		{"log.retention.minutes=2", topicInherits("retention.ms", "120000")},

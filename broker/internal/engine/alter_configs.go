@@ -43,7 +43,7 @@ func planAlterConfigs(e *Engine, req *kmsg.AlterConfigsRequest) (requestPlan, er
 		r.Resources = interleave(len(req.Resources), refused, r.Resources)
 		for i := range r.Resources {
 			config := &r.Resources[i]
-			e.policies.invalidate(config.ResourceName)
+			e.settings.invalidate(config.ResourceName)
 			config.ErrorMessage = missingTopicMessage(config.ErrorCode, config.ResourceName, config.ErrorMessage)
 		}
 		return r, nil
@@ -76,7 +76,7 @@ func planIncrementalAlterConfigs(e *Engine, req *kmsg.IncrementalAlterConfigsReq
 		r.Resources = interleave(len(req.Resources), refused, r.Resources)
 		for i := range r.Resources {
 			result := &r.Resources[i]
-			e.policies.invalidate(result.ResourceName)
+			e.settings.invalidate(result.ResourceName)
 			result.ErrorMessage = missingTopicMessage(result.ErrorCode, result.ResourceName, result.ErrorMessage)
 		}
 		if err := e.groupConfigs.alter(req, r); err != nil {

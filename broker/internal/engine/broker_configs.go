@@ -143,8 +143,7 @@ func (e *Engine) applyConfigs(ctx context.Context, levels dynamicconfig.Levels) 
 		return fmt.Errorf("alter the engine's broker configs: %w", err)
 	}
 	e.configs.levels.Store(&levels)
-	policy, _, _ := levels.Inherited("log.cleanup.policy")
-	e.policies.setDefault(policy)
+	e.settings.setDefaults(defaultSettings(levels))
 	return nil
 }
 

@@ -111,6 +111,7 @@ func (c *Client) start(req kmsg.Request, relay link.Relay, done func(kmsg.Respon
 		go done(nil, err)
 		return
 	}
+	done = e.journalGroups(req, done)
 	plan.relay = relay
 	c.forward(conn, req, plan, originalDone, func(resp kmsg.Response, err error) {
 		if err == nil {
@@ -192,7 +193,12 @@ func (c *Client) forward(
 	}
 	caller := c.caller
 	caller.Relay = plan.relay
+	responded := func() {}
+	if plan.beforeSend != nil {
+		responded = plan.beforeSend()
+	}
 	send(caller, plan.req, func(resp kmsg.Response, err error) {
+		responded()
 		defer c.recoverPanic(req, plan.req, originalDone)
 		if err == nil && plan.next != nil {
 			next, nextErr := plan.next(resp)

@@ -31,6 +31,8 @@ func brokerConfigValidators() map[string]configValidator {
 	const maxInt = math.MaxInt32
 	return map[string]configValidator{
 		"message.max.bytes":                      intBetween(0, maxInt),
+		"log.message.timestamp.after.max.ms":     intBetween(0, math.MaxInt64),
+		"log.message.timestamp.before.max.ms":    intBetween(0, math.MaxInt64),
 		"log.message.timestamp.type":             oneOf("CreateTime", "LogAppendTime"),
 		"log.retention.bytes":                    intBetween(math.MinInt64, math.MaxInt64),
 		"log.retention.ms":                       intBetween(math.MinInt64, math.MaxInt64),

@@ -78,7 +78,7 @@ type Engine struct {
 	batchValidator batch.Validator
 	windows        producerWindows
 	groupConfigs   groupConfigs
-	policies       cleanupPolicies
+	settings       settingsCache
 	configs        brokerConfigs
 	rebalances     rebalanceHeartbeats
 	rules          map[int16]apiRule
@@ -86,6 +86,7 @@ type Engine struct {
 	remoteVersions atomic.Pointer[kmsg.ApiVersionsResponse] // see [Engine.RemoteAPIVersions]
 
 	exclusiveMu sync.Mutex // held while a request with an exclusive [apiRule] runs
+	appendMu    sync.Mutex // see [appendTimes]
 
 	assignments   replicaAssignments
 	staticMembers staticMembers
@@ -121,7 +122,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		maxPartitions:      o.MaxPartitions,
 		separateController: o.NodeID != 0,
 		rules:              embeddedRules(),
-		policies:           cleanupPolicies{changed: make(chan struct{}, 1)},
+		settings:           settingsCache{changed: make(chan struct{}, 1)},
 		logStarts:          &datadir.Starts{},
 	}
 	if o.Dir != "" {

@@ -49,7 +49,7 @@ func planFetch(e *Engine, req *kmsg.FetchRequest) (requestPlan, error) {
 		out.MaxBytes = link.MaxFetchBytes
 	}
 	if e.remote == nil {
-		const firstVersionWithLogStart = 5 // clampLastStableOffsets needs the log start offset
+		const firstVersionWithLogStart = 5 // correctPartitions needs the log start offset
 		out.Version = max(req.Version, firstVersionWithLogStart)
 		return planKfakeFetch(&out, req.Version), nil
 	}
@@ -79,7 +79,7 @@ func planKfakeFetch(req *kmsg.FetchRequest, clientVersion int16) requestPlan {
 
 // completeFetch takes kfake's response to req, and returns a plan that fetches the partitions and aborted transactions
 // that kfake omitted. If nothing is missing, the plan just returns resp. Either way the plan applies
-// [clampLastStableOffsets].
+// [correctPartitions].
 func completeFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) requestPlan {
 	// The partitions in resp are the first ones of req, because kfake works in request order.
 	returnedPartitions := 0
@@ -96,7 +96,7 @@ func completeFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) requestPlan
 	}
 	followUp := withoutFirstPartitions(req, returnedPartitions)
 	if len(followUp.Topics) == 0 || resp.ErrorCode != 0 {
-		clampLastStableOffsets(resp)
+		correctPartitions(resp)
 		return requestPlan{response: resp}
 	}
 	// The follow-up does not wait, and has no overall size limit. Only a partition that is read again needs records.
@@ -174,7 +174,7 @@ func planFollowUpFetch(req, followUp *kmsg.FetchRequest, resp *kmsg.FetchRespons
 		if returnedPartitions > 0 && len(remaining.Topics) > 0 {
 			return planFollowUpFetch(req, remaining, resp, false), nil
 		}
-		clampLastStableOffsets(resp)
+		correctPartitions(resp)
 		return requestPlan{response: resp}, nil
 	}}
 }
@@ -219,13 +219,14 @@ func mergeFetchResponses(resp, followUp *kmsg.FetchResponse) {
 	}
 }
 
-// clampLastStableOffsets raises each last stable offset to at least the log start offset. kfake leaves it lower when
-// the first records of an open transaction are deleted.
-func clampLastStableOffsets(resp *kmsg.FetchResponse) {
+// correctPartitions flags the batches that have an append time. It also raises each last stable offset to at least the
+// log start offset: kfake leaves it lower when the first records of an open transaction are deleted.
+func correctPartitions(resp *kmsg.FetchResponse) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
 			p.LastStableOffset = max(p.LastStableOffset, p.LogStartOffset)
+			batch.FlagAppendTimes(p.RecordBatches)
 		}
 	}
 }

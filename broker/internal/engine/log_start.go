@@ -41,6 +41,17 @@ func (e *Engine) applyLogStarts(starts []datadir.Start) error {
 // planDeleteRecords does not forward DeleteRecords. It sends ListOffsets for the log end offsets, which also makes
 // kfake check each partition and its leader, and then deletes the records with [Engine.raiseLogStarts].
 func planDeleteRecords(e *Engine, req *kmsg.DeleteRecordsRequest) (requestPlan, error) {
+	topics := make([]string, len(req.Topics))
+	for i := range req.Topics {
+		topics[i] = req.Topics[i].Topic
+	}
+	return e.planWithSettings(topics, func(settings map[string]topicSettings) (requestPlan, error) {
+		return e.planLogStarts(req, settings)
+	})
+}
+
+// planLogStarts returns the plan of a DeleteRecords request once the settings of its topics are known.
+func (e *Engine) planLogStarts(req *kmsg.DeleteRecordsRequest, settings map[string]topicSettings) (requestPlan, error) {
 	listOffsets := kmsg.NewPtrListOffsetsRequest()
 	listOffsets.Version = 6
 	listOffsets.ReplicaID = consumerReplicaID
@@ -67,6 +78,9 @@ func planDeleteRecords(e *Engine, req *kmsg.DeleteRecordsRequest) (requestPlan, 
 			topic := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
 			for i := range t.Partitions {
 				logEnd := &t.Partitions[i]
+				if logEnd.ErrorCode == 0 && settings[t.Topic].isOnlyCompacted() {
+					logEnd.ErrorCode = kerr.PolicyViolation.Code
+				}
 				id := datadir.PartitionID{Topic: ids[t.Topic], Partition: logEnd.Partition}
 				p := e.deleteRecordsResult(id, deleteBefore[topicPartition{t.Topic, logEnd.Partition}], logEnd)
 				if p.ErrorCode == 0 {

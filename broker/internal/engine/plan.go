@@ -32,6 +32,9 @@ type requestPlan struct {
 	toController bool          // req must go to the controller
 	// if set, req goes to the coordinator of this transactional ID, which may be another node
 	transactionalID string
+	// The beforeSend function, if set, runs just before req is sent on the client's connection. It may block briefly.
+	// Its result is called once the request has a response or has failed.
+	beforeSend func() (responded func())
 	// The next function, if set, returns the following step of the plan from the response to req.
 	next func(kmsg.Response) (requestPlan, error)
 	// The rewrite function, if set, turns the backend's response to req into the response for the client.

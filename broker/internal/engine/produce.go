@@ -9,7 +9,7 @@ import (
 )
 
 // planProduce limits the number of topics and partitions in a Produce request, and plans the request with
-// [Engine.planBatches]. If the cleanup policy of a topic is not cached, the plan first requests the policy from kfake.
+// [Engine.planBatches].
 func planProduce(e *Engine, req *kmsg.ProduceRequest) (requestPlan, error) {
 	elements := len(req.Topics)
 	for i := range req.Topics {
@@ -18,15 +18,9 @@ func planProduce(e *Engine, req *kmsg.ProduceRequest) (requestPlan, error) {
 	if elements > maxElements {
 		return requestPlan{}, refuse(req, kerr.InvalidRequest, "too many elements")
 	}
-	describe, generation := e.requestForUncachedPolicies(req)
-	if describe == nil {
-		return e.planBatches(req)
-	}
-	return requestPlan{req: describe, next: func(resp kmsg.Response) (requestPlan, error) {
-		described, _ := resp.(*kmsg.DescribeConfigsResponse)
-		e.policies.store(generation, described)
-		return e.planBatches(req)
-	}}, nil
+	return e.planWithSettings(e.producedTopics(req), func(settings map[string]topicSettings) (requestPlan, error) {
+		return e.planBatches(req, settings)
+	})
 }
 
 // planBatches validates the batches of a Produce request and forwards the valid ones. It builds the error results for
@@ -34,7 +28,7 @@ func planProduce(e *Engine, req *kmsg.ProduceRequest) (requestPlan, error) {
 //
 // kfake would crash on two unknown topic IDs, so it gets only topic names, in version 12 at most. acks=0 is sent as
 // acks=1, so that the engine learns the result. kfake's response is checked for duplicates by [producerWindows].
-func (e *Engine) planBatches(req *kmsg.ProduceRequest) (requestPlan, error) {
+func (e *Engine) planBatches(req *kmsg.ProduceRequest, settings map[string]topicSettings) (requestPlan, error) {
 	forwarded := *req
 	if forwarded.Acks == 0 {
 		forwarded.Acks = 1
@@ -45,6 +39,7 @@ func (e *Engine) planBatches(req *kmsg.ProduceRequest) (requestPlan, error) {
 	}
 	forwarded.Topics = make([]kmsg.ProduceRequestTopic, 0, len(req.Topics))
 	var refused []kmsg.ProduceResponseTopic
+	times := appendTimes{order: &e.appendMu}
 	decompressionBudget := int64(batch.MaxDecompressedRequest)
 	// the topic IDs by name, to restore them in the response; nil if the request has topic names
 	var ids map[string][16]byte
@@ -70,11 +65,14 @@ func (e *Engine) planBatches(req *kmsg.ProduceRequest) (requestPlan, error) {
 			continue
 		}
 		valid, invalid := e.batchValidator.SplitValid(&t, req.Version, &decompressionBudget,
-			e.policies.isCompacted(t.Topic))
+			settings[t.Topic].batchRules())
 		if len(invalid) > 0 {
 			refused = append(refused, kmsg.ProduceResponseTopic{
 				Topic: t.Topic, TopicID: ids[t.Topic], Partitions: invalid,
 			})
+		}
+		if settings[t.Topic].usesAppendTime() {
+			valid = times.add(valid)
 		}
 		t.Partitions = valid
 		if len(valid) > 0 {
@@ -86,16 +84,20 @@ func (e *Engine) planBatches(req *kmsg.ProduceRequest) (requestPlan, error) {
 		resp.Topics = refused
 		return requestPlan{response: resp}, nil
 	}
-	return requestPlan{req: &forwarded, rewrite: func(resp kmsg.Response) (kmsg.Response, error) {
+	rewrite := func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ProduceResponse)
 		e.windows.reconcile(&forwarded, r)
 		r.Version = req.Version
 		for i := range r.Topics {
 			r.Topics[i].TopicID = ids[r.Topics[i].Topic]
+			if settings[r.Topics[i].Topic].usesAppendTime() {
+				times.report(r.Topics[i].Partitions)
+			}
 		}
 		r.Topics = mergeRefusedPartitions(r.Topics, refused)
 		return r, nil
-	}}, nil
+	}
+	return requestPlan{req: &forwarded, beforeSend: times.stamp, rewrite: rewrite}, nil
 }
 
 // refusedTopicResult builds a Produce result with the same error for every partition of a topic.

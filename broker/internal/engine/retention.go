@@ -80,7 +80,7 @@ func (e *Engine) startRetention(ctx context.Context, log *slog.Logger) (stop fun
 			var err error
 			select {
 			case <-ctx.Done():
-			case <-e.policies.changed:
+			case <-e.settings.changed:
 				err = r.warnAboutCompactedTopics(ctx)
 			case now := <-tick.C:
 				err = r.deleteExpired(ctx, now)
@@ -98,23 +98,23 @@ func (e *Engine) startRetention(ctx context.Context, log *slog.Logger) (stop fun
 }
 
 // warnAboutCompactedTopics warns once about each topic with the cleanup policy "compact", because the engine does not
-// compact. It first caches the policies of all topics. It rebuilds r.warned, so that deleted topics are forgotten.
+// compact. It first caches the settings of all topics. It rebuilds r.warned, so that deleted topics are forgotten.
 func (r *retention) warnAboutCompactedTopics(ctx context.Context) error {
 	topics := r.engine.topics.allNames()
-	if describe, generation := r.engine.policies.requestForUncached(topics); describe != nil {
-		resp, err := r.engine.rawRequest(ctx, describe)
+	settings := map[string]topicSettings{}
+	if uncached, generation := r.engine.settings.lookUp(topics, settings); len(uncached) > 0 {
+		resp, err := r.engine.rawRequest(ctx, newSettingsRequest(uncached))
 		if err != nil {
 			return err
 		}
-		described, _ := resp.(*kmsg.DescribeConfigsResponse)
-		r.engine.policies.store(generation, described)
+		r.engine.settings.store(generation, resp, settings)
 	}
 	warned := map[[16]byte]bool{}
 	for _, topic := range topics {
 		id, _ := r.engine.topics.id(topic)
 		if r.warned[id] {
 			warned[id] = true
-		} else if r.engine.policies.isCompacted(topic) {
+		} else if settings[topic].isCompacted() {
 			warned[id] = true
 			r.log.Warn("brokerlab does not compact topics: all records of a key are kept", slog.String("topic", topic))
 		}
@@ -201,7 +201,7 @@ func (r *retention) newLogStarts(
 // topicLimits returns a topic's effective retention limits. Both are -1, for unlimited, if the topic no longer exists
 // or its cleanup.policy does not include "delete".
 func (r *retention) topicLimits(ctx context.Context, topic string) (retentionLimits, error) {
-	const millisConfig, bytesConfig, timestampTypeConfig = "retention.ms", "retention.bytes", "message.timestamp.type"
+	const millisConfig, bytesConfig = "retention.ms", "retention.bytes"
 	unlimited := retentionLimits{maxAgeMillis: -1, maxBytes: -1}
 	resp, err := r.engine.Request(ctx,
 		newDescribeTopicConfigsRequest([]string{topic}, policyConfig, millisConfig, bytesConfig, timestampTypeConfig))
@@ -216,7 +216,7 @@ func (r *retention) topicLimits(ctx context.Context, topic string) (retentionLim
 	if !strings.Contains(values[policyConfig], "delete") {
 		return unlimited, nil
 	}
-	limits := retentionLimits{appendTime: values[timestampTypeConfig] == "LogAppendTime"}
+	limits := retentionLimits{appendTime: values[timestampTypeConfig] == logAppendTime}
 	if limits.maxAgeMillis, err = strconv.ParseInt(values[millisConfig], 10, 64); err != nil {
 		return unlimited, err
 	}
@@ -288,8 +288,9 @@ func (s *retentionScan) tryDrop(b []byte) (end int64, dropped bool) {
 	_ = header.ReadFrom(b) // cannot fail, because batch.All yields only complete batches
 	end = batch.End(b)
 	expired := s.isExpired(header.MaxTimestamp)
-	// the timestamp does not count or is invalid (some producers leave it unset), so use the append mark
-	if s.appendTime || header.MaxTimestamp < max(header.FirstTimestamp, 0) {
+	lacksAppendTime := s.appendTime && !batch.HasAppendTime(b)
+	isUndated := header.MaxTimestamp < max(header.FirstTimestamp, 0) // some producers leave it unset
+	if lacksAppendTime || isUndated {
 		expired = end <= s.mark.end && s.isExpired(s.mark.millis)
 	}
 	overSizeLimit := s.maxBytes >= 0 && s.size-int64(len(b)) >= s.maxBytes

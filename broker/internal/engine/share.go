@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
@@ -11,7 +12,7 @@ import (
 const maxShareRecords = 100_000
 
 // planShareFetch limits a ShareFetch request's wait time, size and acknowledgements. In the response it replaces null
-// records, which Java rejects, with empty ones.
+// records, which Java rejects, with empty ones, and flags the batches that have an append time.
 func planShareFetch(_ *Engine, req *kmsg.ShareFetchRequest) (requestPlan, error) {
 	out := *req
 	out.MaxWaitMillis = min(max(out.MaxWaitMillis, 0), maxWaitMillis)
@@ -32,7 +33,9 @@ func planShareFetch(_ *Engine, req *kmsg.ShareFetchRequest) (requestPlan, error)
 		r, _ := resp.(*kmsg.ShareFetchResponse)
 		for i := range r.Topics {
 			for j := range r.Topics[i].Partitions {
-				if p := &r.Topics[i].Partitions[j]; p.Records == nil {
+				p := &r.Topics[i].Partitions[j]
+				batch.FlagAppendTimes(p.Records)
+				if p.Records == nil {
 					p.Records = []byte{}
 				}
 			}

@@ -82,10 +82,10 @@ func (e *Engine) recordCreatedTopic(t *kmsg.CreateTopicsResponseTopic, validateO
 	case 0:
 		t.Configs = e.newTopicConfigs(t.Configs)
 		if !validateOnly {
-			e.policies.invalidate(t.Topic)
+			e.settings.invalidate(t.Topic)
 			e.topics.add(t.Topic, t.TopicID, int(t.NumPartitions))
 			// The first call may have woken the retention goroutine before it could see the topic.
-			e.policies.invalidate(t.Topic)
+			e.settings.invalidate(t.Topic)
 		}
 	case kerr.TopicAlreadyExists.Code:
 		t.ErrorMessage = new(fmt.Sprintf("Topic '%s' already exists.", t.Topic))
@@ -227,10 +227,10 @@ func (e *Engine) recordDeletedTopics(topics []kmsg.DeleteTopicsResponseTopic) {
 		switch t.ErrorCode {
 		case 0:
 			if t.Topic != nil {
-				e.policies.invalidate(*t.Topic)
+				e.settings.invalidate(*t.Topic)
 				e.topics.remove(*t.Topic)
 			} else if name, ok := e.topics.name(t.TopicID); ok {
-				e.policies.invalidate(name)
+				e.settings.invalidate(name)
 				e.topics.remove(name)
 			}
 		case kerr.UnknownTopicOrPartition.Code:

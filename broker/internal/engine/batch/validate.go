@@ -8,18 +8,20 @@ import (
 
 // Offsets of the header fields of a record batch (magic 2).
 const (
-	LengthAt      = 8
-	LeaderEpochAt = 12
-	MagicAt       = 16
-	CRCAt         = 17
-	AttributesAt  = 21
-	LastDeltaAt   = 23
-	ProducerIDAt  = 43
-	EpochAt       = 51
-	SequenceAt    = 53
-	CountAt       = 57
-	HeaderSize    = 61
-	LogOverhead   = 12 // size of the base offset and length fields, which the length does not include
+	LengthAt         = 8
+	LeaderEpochAt    = 12
+	MagicAt          = 16
+	CRCAt            = 17
+	AttributesAt     = 21
+	LastDeltaAt      = 23
+	firstTimestampAt = 27
+	maxTimestampAt   = 35
+	ProducerIDAt     = 43
+	EpochAt          = 51
+	SequenceAt       = 53
+	CountAt          = 57
+	HeaderSize       = 61
+	LogOverhead      = 12 // size of the base offset and length fields, which the length does not include
 )
 
 // Bits of the attributes field.
@@ -67,7 +69,7 @@ func (v *Validator) check(batch []byte, version int16, budget *int64) rejection 
 	case attributes&AttrControl != 0:
 		return rejection{kerr.InvalidRecord, "Clients are not allowed to write control records."}
 	// With LogAppendTime set, kfake would change the timestamps and store the batch with a wrong checksum.
-	case attributes&AttrLogAppendTime != 0:
+	case attributes&(AttrLogAppendTime|attrStoredAppendTime) != 0:
 		return rejection{kerr.InvalidTimestamp, "Producer should not set timestamp type to LogAppendTime."}
 	case count <= 0:
 		return rejection{kerr.InvalidRecord, "Invalid reported count for record batch."}
@@ -116,15 +118,15 @@ func checkBatchFrame(b []byte) rejection {
 // batch.
 type recordCheck func(record []byte, offsetDelta int32) bool
 
-// allRecordsHaveKeys reports whether every record of a batch has a key. The batch must have passed [Validator.check].
-func (v *Validator) allRecordsHaveKeys(b []byte) bool {
+// allRecords reports whether every record of a batch passes isValid. The batch must have passed [Validator.check].
+func (v *Validator) allRecords(b []byte, isValid recordCheck) bool {
 	codec := Attributes(b) & AttrCodec
 	count := int32(binary.BigEndian.Uint32(b[CountAt:]))
 	if codec == codecNone {
-		return checkRecords(b[HeaderSize:], count, hasKey)
+		return checkRecords(b[HeaderSize:], count, isValid)
 	}
 	budget := int64(MaxDecompressedRequest)
-	return v.decompressors.check(b[HeaderSize:], codec, count, &budget, hasKey).err == nil
+	return v.decompressors.check(b[HeaderSize:], codec, count, &budget, isValid).err == nil
 }
 
 // hasKey is the [recordCheck] that reports whether a well-formed record has a key that is not null.

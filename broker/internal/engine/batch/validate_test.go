@@ -160,7 +160,7 @@ func TestABatchThatClaimsLogAppendTimeIsRefused(t *testing.T) {
 func TestKeysAreCheckedInCompressedBatches(t *testing.T) {
 	for codec := codecGzip; codec <= codecZstd; codec++ {
 		validator := new(Validator)
-		if validator.allRecordsHaveKeys(batchtest.Compressed(t, codec, batchtest.Keyless()[HeaderSize:], 1)) || !validator.allRecordsHaveKeys(batchtest.Compressed(t, codec, batchtest.Plain(2)[HeaderSize:], 2)) {
+		if validator.allRecords(batchtest.Compressed(t, codec, batchtest.Keyless()[HeaderSize:], 1), hasKey) || !validator.allRecords(batchtest.Compressed(t, codec, batchtest.Plain(2)[HeaderSize:], 2), hasKey) {
 			t.Errorf("keys are not seen in a batch packed with codec %d", codec)
 		}
 	}

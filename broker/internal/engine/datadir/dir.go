@@ -14,20 +14,22 @@ import (
 
 // Files of a data directory. Those named engine.* are brokerlab's, the others are kfake's.
 const (
-	lockFile        = "engine.lock"
-	cleanFile       = "engine.clean" // exists from a clean stop until the next start
-	startsFile      = "engine.log_starts.json"
-	transactionsDir = "engine.transactions"
-	metaFile        = "meta.json"
-	topicsFile      = "topics.json"
-	windowsFile     = "seq_windows.json"
-	configsFile     = "broker_configs.json"
-	sessionFile     = "session_state.json"
-	pidsFile        = "pids.log"
-	groupsFile      = "groups.log"
-	snapshotFile    = "snapshot.json"
-	segmentSuffix   = ".dat"
-	indexSuffix     = ".idx"
+	lockFile          = "engine.lock"
+	cleanFile         = "engine.clean" // exists from a clean stop until the next start
+	startsFile        = "engine.log_starts.json"
+	transactionsDir   = "engine.transactions"
+	deletedGroupsFile = "engine.deleted_groups.json"
+	shareStartsFile   = "engine.share_starts.json"
+	metaFile          = "meta.json"
+	topicsFile        = "topics.json"
+	windowsFile       = "seq_windows.json"
+	configsFile       = "broker_configs.json"
+	sessionFile       = "session_state.json"
+	pidsFile          = "pids.log"
+	groupsFile        = "groups.log"
+	snapshotFile      = "snapshot.json"
+	segmentSuffix     = ".dat"
+	indexSuffix       = ".idx"
 )
 
 // GroupConfigsFile is the file in which the engine saves the configs of groups.
@@ -41,6 +43,9 @@ type Dir struct {
 	Starts *Starts
 	// Transactions is the journal of transactions in progress.
 	Transactions *Transactions
+	// DeletedGroups and ShareStarts hold the state of groups that kfake saves only at a clean stop.
+	DeletedGroups *DeletedGroups
+	ShareStarts   *ShareStarts
 
 	path string
 	lock *flock.Flock
@@ -87,8 +92,9 @@ func checkCluster(path, clusterID string) error {
 }
 
 // prepare reads the saved state, and repairs the files if the last stop was not clean or a partition has changed since
-// its snapshot. It then brings each partition's snapshot up to date. It also removes two files: the marker of a clean
-// stop, and kfake's saved broker configs. Finally it shortens the strings that kfake could not send.
+// its snapshot. It then brings each partition's snapshot up to date. It also removes the marker of a clean stop,
+// kfake's saved broker configs and the list of deleted groups, and restores the start offsets of share groups. Finally it
+// shortens the strings that kfake could not send.
 func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 	partitions, err := d.read(durable)
 	if err != nil {
@@ -116,6 +122,10 @@ func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 		if err := p.save(d.Starts.All()[p.id], log); err != nil {
 			return fmt.Errorf("partition %s-%d: %w", p.topic, p.id.Partition, err)
 		}
+	}
+	d.DeletedGroups = &DeletedGroups{path: d.file(deletedGroupsFile), millis: map[string]int64{}}
+	if err := errors.Join(removeIfExists(d.DeletedGroups.path), d.readShareStarts(partitions)); err != nil {
+		return err
 	}
 	return d.shortenLongStrings(log)
 }

@@ -9,5 +9,7 @@
 // repair is safe.
 //
 // Two things are not in kfake's files at all, and are saved before kfake acts: the log start offsets ([Starts]), and
-// the offsets and commit decisions of transactions in progress ([Transactions]).
+// the offsets and commit decisions of transactions in progress ([Transactions]). Two more are saved before
+// the client gets its response: the deletions of groups ([DeletedGroups]), and the start offsets of share groups
+// ([ShareStarts]).
 package datadir

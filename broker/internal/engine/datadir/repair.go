@@ -49,6 +49,9 @@ type producer struct {
 // repair rebuilds the state that kfake saves only at a clean stop, and ends every transaction that was in progress. For
 // an interrupted commit, it also commits the consumer offsets from the transaction's journal.
 func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
+	if err := d.deleteOffsetsOfDeletedGroups(); err != nil {
+		return err
+	}
 	pidLogEntries, _, _, err := readStateLog(d.file(pidsFile))
 	if err != nil {
 		return err

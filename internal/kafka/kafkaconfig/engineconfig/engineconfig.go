@@ -28,6 +28,8 @@ func Names() []string {
 		"log.cleaner.backoff.ms",
 		"log.cleanup.policy",
 		"log.flush.interval.messages",
+		"log.message.timestamp.after.max.ms",
+		"log.message.timestamp.before.max.ms",
 		"log.message.timestamp.type",
 		"log.retention.bytes",
 		"log.retention.check.interval.ms",

@@ -1,0 +1,104 @@
+package engine
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+)
+
+// journalGroups returns a callback that replaces done. Before it calls done, it saves the changes to groups that kfake
+// saves only at a clean stop: deletions, and the start offsets of share groups.
+func (e *Engine) journalGroups(req kmsg.Request, done func(kmsg.Response, error)) func(kmsg.Response, error) {
+	shareGroup, isShareRequest := changedShareGroup(req)
+	_, isDeletion := req.(*kmsg.DeleteGroupsRequest)
+	if e.dir == nil || !isShareRequest && !isDeletion {
+		return done
+	}
+	return func(resp kmsg.Response, err error) {
+		if err != nil {
+			done(nil, err)
+			return
+		}
+		if deleted, ok := resp.(*kmsg.DeleteGroupsResponse); ok {
+			err = e.saveDeletedGroups(deleted)
+		} else {
+			err = e.saveShareStarts(shareGroup)
+		}
+		if err != nil {
+			done(nil, refuse(req, kerr.KafkaStorageError, "the state of the group could not be saved"))
+			return
+		}
+		done(resp, nil)
+	}
+}
+
+// changedShareGroup returns the share group whose start offsets a request can change.
+func changedShareGroup(req kmsg.Request) (group string, ok bool) {
+	switch req := req.(type) {
+	case *kmsg.ShareFetchRequest:
+		return link.Deref(req.GroupID), true
+	case *kmsg.ShareAcknowledgeRequest:
+		return link.Deref(req.GroupID), true
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		return req.GroupID, true
+	case *kmsg.DeleteShareGroupOffsetsRequest:
+		return req.GroupID, true
+	}
+	return "", false
+}
+
+// saveDeletedGroups saves the deletions that kfake reports, which may be of share groups.
+func (e *Engine) saveDeletedGroups(resp *kmsg.DeleteGroupsResponse) error {
+	var groups []string
+	for i := range resp.Groups {
+		if g := &resp.Groups[i]; g.ErrorCode == 0 {
+			groups = append(groups, g.Group)
+			if err := e.saveShareStarts(g.Group); err != nil {
+				return err
+			}
+		}
+	}
+	if len(groups) == 0 {
+		return nil
+	}
+	return e.dir.DeletedGroups.Add(groups)
+}
+
+// saveShareStarts saves the start offsets that a share group has now.
+func (e *Engine) saveShareStarts(group string) error {
+	return e.dir.ShareStarts.Update(group, func() ([]datadir.ShareStart, error) { return e.readShareStarts(group) })
+}
+
+// readShareStarts requests the start offsets of a share group from kfake.
+func (e *Engine) readShareStarts(group string) ([]datadir.ShareStart, error) {
+	var open func() (link.Conn, error)
+	backend, _ := e.backend.(*kfakeBackend)
+	err := backend.call(func(*kfake.Cluster) error {
+		open = e.coordinatorOpener(group)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}
+	resp, err := requestOnNewConn(context.Background(), open, req)
+	if err != nil {
+		return nil, err
+	}
+	described, _ := resp.(*kmsg.DescribeShareGroupOffsetsResponse)
+	var starts []datadir.ShareStart
+	for _, t := range described.Groups[0].Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 && p.StartOffset >= 0 {
+				starts = append(starts, datadir.ShareStart{Topic: t.TopicID, Partition: p.Partition, Offset: p.StartOffset})
+			}
+		}
+	}
+	return starts, kerr.ErrorForCode(described.Groups[0].ErrorCode)
+}
