@@ -51,6 +51,8 @@ type Broker struct {
 	openKernel func() (KernelSource, error)
 	startCtx   context.Context // the context given to WithStart, which is used only during New
 
+	allowsUnapplied bool // see [WithUnappliedConfigs]
+
 	connectionQuotas *quota.Connections
 	ipOverrides      ipOverrides
 	clientQuotas     api.ClientQuotas
@@ -165,6 +167,9 @@ func (b *Broker) open() error {
 	wg.Wait()
 	if openErr := errors.Join(err, kernelErr); openErr != nil {
 		return openErr
+	}
+	if unappliedErr := b.checkUnapplied(ctx); unappliedErr != nil {
+		return unappliedErr
 	}
 	if b.isProxy() {
 		b.warnOfKafkaConfigs()

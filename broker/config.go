@@ -147,13 +147,14 @@ func LoadServiceConfig(path, service string, overrides []string, strict bool) (*
 }
 
 // LoadEnvironmentConfig is like [LoadServiceConfig], and also reads this process's KAFKA_* variables as Apache's or
-// Bitnami's container image does. They replace the values of the file, and the overrides replace both.
+// Bitnami's container image does. They replace the values of the file, and the overrides replace both. Without a
+// remote engine, a controller quorum with other nodes is an error.
 func LoadEnvironmentConfig(path, service string, overrides []string, strict bool) (*Config, error) {
 	return loadConfig(path, service, overrides, strict, true)
 }
 
 func loadConfig(path, service string, overrides []string, strict, withEnvironment bool) (*Config, error) {
-	l := &configLoader{settings: map[string]setting{}}
+	l := &configLoader{settings: map[string]setting{}, fromEnvironment: withEnvironment}
 	emptyFile := false
 	if path != "" {
 		err := l.readFile(path, service)
@@ -194,6 +195,8 @@ type configLoader struct {
 	jaas     *jaas.File        // the JAAS file, or nil
 	ipv4Only bool              // a source gives the JVM java.net.preferIPv4Stack
 	resolved *provider.Result  // the result of resolving config providers, or nil
+
+	fromEnvironment bool // the settings include this process's KAFKA_* variables
 }
 
 // load builds a Config from the settings. The Config is valid only if l.problems is empty afterwards. If strict is set,

@@ -61,7 +61,7 @@ func (c *Config) loadCluster(l *configLoader, p properties) {
 	}
 	c.loadLevels(l, p)
 	if c.Engine == nil && !l.offline { // a lab adds its engine after the offline check
-		l.warnOfOtherVoters(c.NodeID)
+		l.checkOtherVoters(c.NodeID)
 	}
 	if c.Engine == nil {
 		return
@@ -72,21 +72,31 @@ func (c *Config) loadCluster(l *configLoader, p properties) {
 	}
 }
 
-// warnOfOtherVoters warns a broker without a remote engine if its configuration is that of one node among several.
-func (l *configLoader) warnOfOtherVoters(nodeID int32) {
+// checkOtherVoters handles a broker without a remote engine whose configuration is that of one node among several. A
+// file may be a copy from a real cluster, so it gets a warning. A container's variables are a problem, because the other
+// containers start too.
+func (l *configLoader) checkOtherVoters(nodeID int32) {
 	const votersKey, serversKey = "controller.quorum.voters", "controller.quorum.bootstrap.servers"
-	const warning = "names other nodes, but this broker forms a cluster of its own: brokers share topics only with " +
-		engineServersKey
+	const cause = "names other nodes, but this broker forms a cluster of its own: "
 	voters := kafkaconfig.SplitList(l.settings[votersKey].value)
 	isOther := func(voter string) bool { return !strings.HasPrefix(voter, fmt.Sprint(nodeID, "@")) }
 	servers := kafkaconfig.SplitList(l.settings[serversKey].value)
 	isOnlyBroker := l.settings["process.roles"].value == "broker"
+	var key string
 	switch {
 	case slices.ContainsFunc(voters, isOther):
-		l.warn(votersKey, warning)
+		key = votersKey
 	case len(servers) > 1, len(servers) == 1 && isOnlyBroker:
-		l.warn(serversKey, warning)
+		key = serversKey
+	default:
+		return
 	}
+	if l.fromEnvironment {
+		l.addProblem(key, "%s "+cause+"run one broker without this config, or share topics with "+engineServersKey,
+			l.settings[key].value)
+		return
+	}
+	l.warn(key, cause+"brokers share topics only with "+engineServersKey)
 }
 
 // loadLevels reads the highest metadata.version that the broker supports, and the metadata.version of a new cluster. An

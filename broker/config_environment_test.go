@@ -30,7 +30,7 @@ func TestBitnamisVariablesReplaceTheFilesConfigsButItsDefaultsDoNot(t *testing.T
 	}
 }
 
-func TestABrokerWithoutAnEngineWarnsOfTheOtherNodesOfItsQuorum(t *testing.T) {
+func TestABrokerWithoutAnEngineWarnsOfTheOtherNodesOfItsQuorumOrRefusesThemInAContainer(t *testing.T) {
 	for configs, want := range map[string]bool{
 		"controller.quorum.voters=1@a:9093":                                          false,
 		"controller.quorum.voters=11@a:9093":                                         true,
@@ -46,6 +46,9 @@ func TestABrokerWithoutAnEngineWarnsOfTheOtherNodesOfItsQuorum(t *testing.T) {
 		}
 		if got := strings.Contains(strings.Join(cfg.Warnings, "\n"), "controller.quorum."); got != want {
 			t.Errorf("warnings for %s = %q, want one about the quorum: %v", configs, cfg.Warnings, want)
+		}
+		if _, err := broker.LoadEnvironmentConfig("", "", strings.Fields("node.id=1 "+configs), true); (err != nil) != want {
+			t.Errorf("LoadEnvironmentConfig with %s = %v, want an error: %v", configs, err, want)
 		}
 	}
 }

@@ -117,15 +117,9 @@ func classifyKey(
 // unenforcedWarning returns a warning if a property sets a restriction that Kafka enforces and brokerlab does not.
 // Otherwise it returns "".
 func unenforcedWarning(name, value string) string {
-	switch name {
-	case "delete.topic.enable":
-		if strings.EqualFold(value, "false") {
-			return "has no effect: topics can be deleted"
-		}
-	case "create.topic.policy.class.name", "alter.config.policy.class.name":
-		if value != "" {
-			return "has no effect: Java classes cannot be loaded, so the policy is not enforced"
-		}
+	isPolicy := name == "create.topic.policy.class.name" || name == "alter.config.policy.class.name"
+	if isPolicy && value != "" {
+		return "has no effect: Java classes cannot be loaded, so the policy is not enforced"
 	}
 	return ""
 }

@@ -104,6 +104,8 @@ type properties struct {
 	// AutoCreateTopics creates a missing topic when a client requests it. In proxy mode, Kafka's own setting must allow
 	// that too.
 	AutoCreateTopics bool `property:"auto.create.topics.enable"`
+	// DeleteTopics lets clients delete topics through this broker. In proxy mode, Kafka's own setting must allow that too.
+	DeleteTopics bool `property:"delete.topic.enable"`
 	// NumPartitions is the default number of partitions of a new topic. In proxy mode, Kafka's value applies instead.
 	NumPartitions int32 `property:"num.partitions"`
 	// DefaultReplicationFactor is the replication factor of a topic that is created without one in brokerlab engine. In
@@ -149,6 +151,9 @@ type properties struct {
 	StoreWatch int64 `property:"brokerlab.ssl.store.watch.ms" default:"0"`
 	// APIsEnabled enables brokerlab's own APIs, which have keys from 10001.
 	APIsEnabled bool `property:"brokerlab.apis.enable" default:"true"`
+	// AllowUnenforcedQuotas lets clients set request_percentage and controller_mutation_rate, which the broker stores and
+	// describes but does not enforce.
+	AllowUnenforcedQuotas bool `property:"brokerlab.allow.unenforced.quotas" default:"false"`
 	// ConfigPolicy selects what happens to configurations that clients push (KIP-1324): log writes them to the broker's
 	// log, store keeps the latest of each client, and fault injects failures for testing clients. A program that embeds
 	// the broker can register more policies. If unset or null, PushConfig is not offered.

@@ -231,7 +231,6 @@ func TestKeysWithoutEffectCauseWarnings(t *testing.T) {
 		"listener.name.other.num.network.threads=5":         "there is no listener OTHER",
 		"listener.name.PLAINTEXT.num.network.threads=5":     "must be in lower case",
 		"sasl.jaas.config=a required;":                      "without a mechanism prefix",
-		"delete.topic.enable=false":                         "topics can be deleted",
 		"create.topic.policy.class.name=com.example":        "the policy is not enforced",
 		"default.replication.factor=3":                      "3 is not possible with one broker",
 		"node.id=1\nnode.id=2":                              "given before at server.properties:1",

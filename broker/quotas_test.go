@@ -52,7 +52,9 @@ func TestClientQuotaRequestsGetKafkasResponses(t *testing.T) { //nolint:tparalle
 	if err := json.Unmarshal(content, &cases); err != nil {
 		t.Fatal(err)
 	}
-	r := dial(t, start(t, plainConfig()).Addr("PLAINTEXT"))
+	cfg := plainConfig()
+	cfg.Properties["brokerlab.allow.unenforced.quotas"] = "true"
+	r := dial(t, start(t, cfg).Addr("PLAINTEXT"))
 	for _, c := range cases {
 		t.Run(c.Rule, func(t *testing.T) {
 			for i := range c.Steps {

@@ -46,3 +46,19 @@ func TestAnAdvertisedListenerDoesNotReplaceTheListenersOfTheFile(t *testing.T) {
 	b := harness.Start(t, "broker", "--from-env", "--properties", harness.WriteFile(t, t.TempDir(), "server.properties", "listeners=PLAINTEXT://"+address))
 	kit.Eventually(t, "the broker listens only on loopback", func() bool { return strings.Contains(b.Log.String(), "address="+address) })
 }
+
+func TestTheBrokerRefusesVariablesThatItWouldNotApply(t *testing.T) {
+	t.Parallel()
+	listeners := fmt.Sprint("KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:", kit.FreePort())
+	for _, c := range []struct{ variable, flags, named string }{
+		{"KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "", "--from-env"},
+		{"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093", "--from-env", "KAFKA_CONTROLLER_QUORUM_VOTERS"},
+		{"KAFKA_CONTROLLER_QUORUM_VOTERS=2@b:9093", "--from-env", "KAFKA_CONTROLLER_QUORUM_VOTERS"},
+		{"KAFKA_CREATE_TOPIC_POLICY_CLASS_NAME=com.example.Mine", "--from-env", "create.topic.policy.class.name"},
+	} {
+		got := harness.BrokerlabWith(t, []string{listeners, c.variable}, strings.Fields("broker "+c.flags)...)
+		if got.Code != 2 || !strings.Contains(got.Stderr, c.named) {
+			t.Errorf("broker %s with %s = %+v, want exit 2 and %s", c.flags, c.variable, got, c.named)
+		}
+	}
+}

@@ -18,6 +18,10 @@ func deleteTopics() forwardHooks[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsRe
 	return forwardHooks[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse]{
 		topicFields: []string{"TopicNames", "Topics.Topic", "Topics.TopicID"},
 		authorize: func(c *call, req *kmsg.DeleteTopicsRequest) bool {
+			if !c.server.isEnabled("delete.topic.enable") {
+				c.respond(deletionDisabledResponse(req))
+				return false
+			}
 			requested := len(req.TopicNames) + len(req.Topics)
 			refused := kmsg.NewPtrDeleteTopicsResponse()
 			refuse := func(t kmsg.DeleteTopicsResponseTopic) { refused.Topics = append(refused.Topics, t) }
@@ -49,6 +53,16 @@ func deleteTopics() forwardHooks[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsRe
 			return true
 		},
 	}
+}
+
+// deletionDisabledResponse returns the response with delete.topic.enable=false. Kafka checks no permission first.
+func deletionDisabledResponse(req *kmsg.DeleteTopicsRequest) kmsg.Response {
+	const firstVersionWithError = 3
+	code := kerr.TopicDeletionDisabled.Code
+	if req.Version < firstVersionWithError {
+		code = kerr.InvalidRequest.Code
+	}
+	return errorResponse(req, code, "")
 }
 
 // unknownTopicIDResult returns the DeleteTopics result for a topic ID that does not exist.

@@ -21,8 +21,9 @@ import (
 //
 // Versions: 0-1.
 // Needs: ALTER_CONFIGS on CLUSTER.
-// Differs from Kafka: request_percentage and controller_mutation_rate are stored and described, but not enforced. IP
-// addresses are normalized and host names are resolved, so two notations of an address are one entity.
+// Differs from Kafka: request_percentage and controller_mutation_rate are not enforced, so they get INVALID_REQUEST
+// unless brokerlab.allow.unenforced.quotas is set. IP addresses are normalized and host names are resolved, so two
+// notations of an address are one entity.
 func alterClientQuotas(
 	ctx context.Context, c *call, req *kmsg.AlterClientQuotasRequest,
 ) (*kmsg.AlterClientQuotasResponse, error) {
@@ -34,6 +35,9 @@ func alterClientQuotas(
 		alteration.add(lookupCtx, c.server.opts.Log, &req.Entries[i])
 	}
 	cancel()
+	if !c.server.isEnabled(allowUnenforcedConfig) {
+		alteration.refuseUnenforced()
+	}
 	if !req.ValidateOnly {
 		if err := c.server.opts.Metadata.Update(ctx, alteration.buildRecords); err != nil {
 			return nil, err
@@ -111,6 +115,24 @@ func (a *quotaAlteration) add(ctx context.Context, log *slog.Logger, entry *kmsg
 	}
 }
 
+const allowUnenforcedConfig = "brokerlab.allow.unenforced.quotas"
+
+// unenforcedQuotas returns the quotas that Kafka enforces and brokerlab does not.
+func unenforcedQuotas() []string { return []string{"request_percentage", "controller_mutation_rate"} }
+
+// refuseUnenforced fails each entity that would get a quota that is not enforced. Such a quota can still be removed.
+func (a *quotaAlteration) refuseUnenforced() {
+	for _, outcome := range a.orderedOutcomes {
+		for _, name := range unenforcedQuotas() {
+			if outcome.values[name] != nil {
+				outcome.values = nil
+				outcome.errMsg = "A brokerlab broker does not enforce " + name + ". Test it on Apache Kafka, or start " +
+					"the broker with " + allowUnenforcedConfig + "=true to store it without effect."
+			}
+		}
+	}
+}
+
 // quotaValues returns the values to set by key, with nil for a key to remove, and the keys in request order. If a key
 // occurs more than once, duplicate is true and the other results are nil.
 func quotaValues(
@@ -163,7 +185,7 @@ func (c *call) logQuotas(a *quotaAlteration) {
 		if len(outcome.values) == 0 {
 			continue
 		}
-		for _, name := range []string{"request_percentage", "controller_mutation_rate"} {
+		for _, name := range unenforcedQuotas() {
 			if outcome.values[name] != nil {
 				c.server.opts.Log.Warn("the quota is stored, but not enforced",
 					slog.String("quota", name), slog.String("entity", outcome.entity.String()))

@@ -33,10 +33,15 @@ func arguments(commandLine []string) string {
 	return strings.Join(commandLine[1:], " ")
 }
 
+// IsMarked reports whether this process has the mark of [Mark], and so is a part of a lab.
+func IsMarked() bool {
+	marked, found := os.LookupEnv(variable)
+	return found && marked == arguments(os.Args)
+}
+
 // Guard ends this process if it has the mark of [Mark].
 func Guard() {
-	marked, found := os.LookupEnv(variable)
-	if !found || marked != arguments(os.Args) {
+	if !IsMarked() {
 		return
 	}
 	fmt.Fprintf(os.Stderr, "%s was started as a part of a lab, but does not serve brokerlab's commands:\n%s\n",

@@ -13,8 +13,7 @@ import (
 func isUnenforced(config map[string]string, key string) bool {
 	value := config[key]
 	switch key {
-	case "compression.type", "log.message.timestamp.type", "min.insync.replicas", "delete.topic.enable",
-		"create.topic.policy.class.name", "alter.config.policy.class.name":
+	case "compression.type", "min.insync.replicas", "create.topic.policy.class.name", "alter.config.policy.class.name":
 		return !isDefault(key, value)
 	case "log.cleanup.policy":
 		return slices.Contains(kafkaconfig.SplitList(value), "compact")

@@ -59,10 +59,10 @@ func TestAConfigThatIsNotAppliedIsNamedOnOneBrokerAndOnACluster(t *testing.T) {
 		"queued.max.request.bytes: 1000":            affecting,
 		"group.consumer.max.size: 2":                affecting,
 		"listener.name.ssl.ssl.provider: BCJSSE":    affecting,
-		"delete.topic.enable: false":                affecting,
+		"delete.topic.enable: false":                applied,
 		"min.insync.replicas: 2":                    affecting,
 		"compression.type: zstd":                    affecting,
-		"log.message.timestamp.type: LogAppendTime": affecting,
+		"log.message.timestamp.type: LogAppendTime": applied,
 		"log.cleanup.policy: 'delete, compact'":     affecting,
 	} {
 		key, _, _ := strings.Cut(property, ":")

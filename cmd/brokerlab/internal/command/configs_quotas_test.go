@@ -4,34 +4,34 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kfake"
-
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 )
 
-func TestConfigsWarnsOfQuotasThatOnlyKafkaEnforces(t *testing.T) {
+func TestAQuotaThatIsNotEnforcedIsStoredOnlyWithConsent(t *testing.T) {
 	t.Parallel()
-	ours := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0"}).Addr("PLAINTEXT").String()
-	plain := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0", "brokerlab.apis.enable=false"}).Addr("PLAINTEXT").String()
-	other, err := kfake.NewCluster(kfake.NumBrokers(1))
-	if err != nil {
-		t.Fatal(err)
+	const consent = "brokerlab.allow.unenforced.quotas"
+	start := func(properties ...string) string {
+		return admintest.Real(t, append(properties, "listeners=PLAINTEXT://127.0.0.1:0")).Addr("PLAINTEXT").String()
 	}
-	t.Cleanup(other.Close)
-	const both = "--add-config request_percentage=5,controller_mutation_rate=1,producer_byte_rate=9"
+	strict, lenient := start(), start(consent+"=true")
 	for _, c := range []struct {
 		server, change string
-		warnings       int
+		code           int
+		isStored       bool
 	}{
-		{ours, both, 2},
-		{plain, both, 2},
-		{ours, "--add-config producer_byte_rate=1,consumer_byte_rate=1", 0},
-		{ours, "--delete-config request_percentage", 0},
-		{other.ListenAddrs()[0], both, 0},
+		{strict, "--add-config request_percentage=5,producer_byte_rate=9", 1, false},
+		{strict, "--add-config controller_mutation_rate=1", 1, false},
+		{strict, "--add-config producer_byte_rate=1,consumer_byte_rate=1", 0, true},
+		{lenient, "--add-config request_percentage=5,controller_mutation_rate=1", 0, true},
+		{lenient, "--delete-config request_percentage,controller_mutation_rate", 0, false},
 	} {
-		got := run(t, append([]string{"brokerlab", "configs", "--bootstrap-server", c.server, "--alter", "--user", "alice"}, strings.Fields(c.change)...)...)
-		if got.code != 0 || strings.Count(got.errout, "does not enforce") != c.warnings {
-			t.Errorf("configs %s = %+v, want success and %d warnings", c.change, got, c.warnings)
+		configs := "brokerlab configs --user alice --bootstrap-server " + c.server
+		got := run(t, strings.Fields(configs+" --alter "+c.change)...)
+		if got.code != c.code || strings.Contains(got.errout, consent) != (c.code != 0) {
+			t.Errorf("configs %s = %+v, want exit %d, and the consent named in a refusal", c.change, got, c.code)
+		}
+		if described := run(t, strings.Fields(configs+" --describe")...); strings.Contains(described.out, "=") != c.isStored {
+			t.Errorf("after %s: configs --describe = %+v, want a quota: %v", c.change, described, c.isStored)
 		}
 	}
 }

@@ -96,6 +96,7 @@ func TestKafkaScriptsMatchTheOutputOfKafkasTools(t *testing.T) {
 		"log.dirs=" + t.TempDir(),
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 		"super.users=User:ANONYMOUS",
+		"brokerlab.allow.unenforced.quotas=true",
 	})
 	server := b.Addr("PLAINTEXT").String()
 	if other := os.Getenv("BROKERLAB_TEST_KAFKA"); other != "" {
@@ -113,10 +114,6 @@ func TestKafkaScriptsMatchTheOutputOfKafkasTools(t *testing.T) {
 	for _, want := range readToolRuns(t, "testdata/kafka-tools.golden") {
 		want.stdout, want.stderr = normalizeLines(want.stdout), normalizeLines(want.stderr)
 		got := runTool(t, want.line, server)
-		if len(want.stderr) == 0 && !slices.ContainsFunc(got.stderr, func(line string) bool { return !strings.Contains(line, "does not enforce it") }) {
-			// ignore brokerlab's warning about quotas that it does not enforce, which Kafka never prints
-			got.stderr = want.stderr
-		}
 		if strings.Contains(want.line, "--describe") && os.Getenv("BROKERLAB_TEST_KAFKA") != "" {
 			got = rerunUntilEqual(t, want, got, server) // Kafka shows a change only after it has taken effect
 		}

@@ -44,6 +44,7 @@ func TestLimitsFromConfigsAreThoseOfDescribeLimits(t *testing.T) {
 			"listeners=PLAINTEXT://127.0.0.1:0,APPS://127.0.0.1:0", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,APPS:PLAINTEXT",
 			"max.connections=50", "listener.name.apps.max.connections=7", "max.connections.per.ip=20", "max.ssl.connections=9",
 			"max.connections.per.ip.overrides=10.0.0.1:3,2001:db8::1:4", "brokerlab.apis.enable=" + ownAPIs,
+			"brokerlab.allow.unenforced.quotas=true",
 		})
 		server := "--bootstrap-server=" + b.Addr("PLAINTEXT").String()
 		for _, change := range []string{

@@ -196,7 +196,6 @@ func (o *configsOptions) execute(ctx context.Context, env cli.Env, cl *target.Cl
 	if err != nil {
 		return err
 	}
-	warnUnenforced(ctx, env, cl, set)
 	if names[0] == "" {
 		_, err = fmt.Fprintf(env.Stdout, "Completed updating default config for %s in the cluster.\n", types[0])
 	} else {

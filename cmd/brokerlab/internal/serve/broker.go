@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
+	"github.com/brokerlab/brokerlab/internal/base/selfstart"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/kernelcount"
 )
@@ -43,7 +44,9 @@ and directory config providers, and reads the JAAS file that KAFKA_OPTS names wi
 -Djava.security.auth.login.config=FILE.
 
 With --from-env, the broker's own KAFKA_* variables set configs, as in Apache's or Bitnami's
-container image. They replace the values of --properties, and --set replaces both.
+container image. They replace the values of --properties, and --set replaces both. The broker then
+refuses a controller quorum with other nodes. Without --from-env, it refuses to start if such
+variables are its only configuration.
 
 If the configuration is invalid, the broker prints every problem with its file and line, and does
 not start. It also refuses a file that is not a broker configuration, such as client properties or
@@ -86,10 +89,17 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 		return cli.NotRun(listErrors("invalid configuration", err))
 	}
 	if unused := serverconfig.UnusedVariables(cfg.Properties); len(unused) > 0 && !o.fromEnv {
+		if o.config == "" && len(o.overrides) == 0 {
+			return cli.NotRun(fmt.Errorf("the broker would ignore %s, and be open to everyone: add --from-env", strings.Join(unused, ", ")))
+		}
 		cfg.Warnings = append(cfg.Warnings, "these variables are not used without --from-env: "+strings.Join(unused, ", "))
 	}
 	log := newServerLogger(env, o.level, o.json)
-	b, err := broker.New(cfg, broker.WithLog(log), broker.WithStart(ctx), kernelcount.Option(cfg, log)) //nolint:contextcheck // the broker runs until its Shutdown is called, not until a context ends
+	options := []broker.Option{broker.WithLog(log), broker.WithStart(ctx), kernelcount.Option(cfg, log)}
+	if selfstart.IsMarked() { // a lab lists the configs that it does not apply
+		options = append(options, broker.WithUnappliedConfigs())
+	}
+	b, err := broker.New(cfg, options...) //nolint:contextcheck // the broker runs until its Shutdown is called, not until a context ends
 	if err != nil {
 		return cli.NotRun(listErrors("broker cannot start", err))
 	}

@@ -1,0 +1,72 @@
+package broker_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/broker"
+)
+
+// wantRefusedOutsideALab checks that a broker refuses key, and starts with [broker.WithUnappliedConfigs].
+func wantRefusedOutsideALab(t *testing.T, cfg *broker.Config, key string) {
+	t.Helper()
+	b, err := broker.New(cfg)
+	if err == nil {
+		err = b.Shutdown(t.Context())
+	}
+	if err == nil || !strings.Contains(err.Error(), key) {
+		t.Errorf("New() = %v, want an error about %s", err, key)
+	}
+	_, stop := startStoppable(t, cfg, broker.WithUnappliedConfigs())
+	stop()
+}
+
+func TestABrokerRefusesAJavaPolicy(t *testing.T) {
+	t.Parallel()
+	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name", "client.quota.callback.class"} {
+		text := "listeners=PLAINTEXT://127.0.0.1:0\n" + key + "=com.example.Mine\n"
+		wantRefusedOutsideALab(t, loadConfig(t, text), key)
+		start(t, loadConfig(t, text, key+"="))
+	}
+}
+
+func TestABrokerRefusesATopicDefaultThatItsEngineLacks(t *testing.T) {
+	t.Parallel()
+	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{Nodes: 1, Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	for property, key := range map[string]string{
+		"log.message.timestamp.type=LogAppendTime": "log.message.timestamp.type",
+		"log.retention.hours=-1":                   "log.retention.ms",
+	} {
+		wantRefusedOutsideALab(t, proxyConfig(t, 1, bootstrap, metadata, property), key)
+	}
+	start(t, proxyConfig(t, 1, bootstrap, metadata, "log.retention.hours=168", "log.cleanup.policy=delete"))
+}
+
+func TestASharedEngineAppliesAppendTimesAndItsBrokerKeepsTopics(t *testing.T) {
+	t.Parallel()
+	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{
+		Nodes: 1, Listen: engineHost + ":0", Metadata: engineHost + ":0",
+		Properties: map[string]string{"log.message.timestamp.type": "LogAppendTime", "log.retention.ms": "-1"},
+	})
+	b := start(t, proxyConfig(t, 1, bootstrap, metadata,
+		"log.message.timestamp.type=LogAppendTime", "log.retention.hours=-1", "delete.topic.enable=FALSE"))
+	ctx, cl := testContext(t), client(t, b.Addr("PLAINTEXT"), kgo.ConsumeTopics("t"))
+	adm := kadm.NewClient(cl)
+	if _, err := adm.CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := adm.DeleteTopic(ctx, "t"); !errors.Is(err, kerr.TopicDeletionDisabled) {
+		t.Errorf("DeleteTopic() = %v, want TOPIC_DELETION_DISABLED", err)
+	}
+	if records := cl.PollFetches(ctx).Records(); len(records) != 1 || records[0].Attrs.TimestampType() != 1 {
+		t.Errorf("fetched %+v, want one record with LogAppendTime", records)
+	}
+}
