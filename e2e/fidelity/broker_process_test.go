@@ -98,9 +98,7 @@ func (p *brokerProcess) defaultProperties() []string {
 
 // brokerlabOnlyProperties returns the settings that brokerlab needs as properties, and that Kafka reads from its
 // formatted storage.
-func brokerlabOnlyProperties() []string {
-	return []string{"cluster.id=" + clusterID, "brokerlab.allow.unenforced.quotas=true"}
-}
+func brokerlabOnlyProperties() []string { return []string{"cluster.id=" + clusterID} }
 
 // kafkaOnlyProperties returns the properties that make Kafka a single-node cluster. The controller listener uses SASL,
 // so that the anonymous user need not be a super user.

@@ -70,7 +70,7 @@ func describeQuotasRequest(strict bool, parts ...quotaFilterPart) *kmsg.Describe
 }
 
 func TestClientQuotasAreStoredLikeKafka(t *testing.T) {
-	b := sharedPair(t)
+	b := newPair(t, "ours:brokerlab.allow.unenforced.quotas=true")
 	removed := math.Inf(-1)
 	user, client, ip := quotaEntityPart{"user", new("quota-u")}, quotaEntityPart{"client-id", new("quota-c")}, quotaEntityPart{"ip", new("192.0.2.7")}
 	anyUser, anyClient, anyIP := quotaEntityPart{"user", nil}, quotaEntityPart{"client-id", nil}, quotaEntityPart{"ip", nil}

@@ -3,9 +3,12 @@ package fidelity
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -137,4 +140,23 @@ func TestTimestampAndDeletionConfigsApplyLikeKafka(t *testing.T) {
 		view["kept"] = p.produceAt(t, "create", -1).ErrorCode
 		return view
 	})
+}
+
+func TestAProxyKeepsTopicsAndNeedsKafkasTimestampType(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka with properties of its own")
+	const key = "log.message.timestamp.type"
+	kafka := startDirectRoute(t).kafka
+	properties := append(proxyProperties(kafka, kafka.pki.CA, "root"), "delete.topic.enable=false")
+	proxy := startForTest(t, "ours", append(slices.Clone(properties), key+"=LogAppendTime"))
+	req := &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 60_000, TopicNames: []string{barrierTopic}}
+	if got := proxy.requestAsRoot(t, req).(*kmsg.DeleteTopicsResponse).Topics[0]; got.ErrorCode != kerr.TopicDeletionDisabled.Code {
+		t.Errorf("DeleteTopics = %+v, want TOPIC_DELETION_DISABLED", got)
+	}
+	if err := proxy.stop(); err != nil {
+		t.Fatal(err)
+	}
+	if err := proxy.start(append(properties, key+"=CreateTime")); err == nil || !strings.Contains(proxy.log(), "topics get LogAppendTime") {
+		t.Errorf("start with another %s = %v, want a refusal:\n%s", key, err, proxy.logTail())
+	}
+	_ = proxy.stop() // it has exited with an error
 }

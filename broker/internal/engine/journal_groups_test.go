@@ -66,7 +66,7 @@ func (l *testLog) shareFetch(member string, accept bool) kmsg.ShareFetchResponse
 		return kmsg.ShareFetchResponseTopicPartition{}
 	}
 	p := fetched.Topics[0].Partitions[0]
-	if accept {
+	if accept && len(p.AcquiredRecords) > 0 {
 		first := p.AcquiredRecords[0].FirstOffset
 		acks := []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{FirstOffset: first, LastOffset: first, AcknowledgeTypes: []int8{1}}}
 		l.requireNoError(do(&kmsg.ShareAcknowledgeRequest{
