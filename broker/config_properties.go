@@ -104,7 +104,8 @@ type properties struct {
 	// AutoCreateTopics creates a missing topic when a client requests it. In proxy mode, Kafka's own setting must allow
 	// that too.
 	AutoCreateTopics bool `property:"auto.create.topics.enable"`
-	// DeleteTopics lets clients delete topics through this broker. In proxy mode, Kafka's own setting must allow that too.
+	// DeleteTopics lets clients delete topics through this broker. In proxy mode, Kafka's own setting must allow that
+	// too.
 	DeleteTopics bool `property:"delete.topic.enable"`
 	// NumPartitions is the default number of partitions of a new topic. In proxy mode, Kafka's value applies instead.
 	NumPartitions int32 `property:"num.partitions"`

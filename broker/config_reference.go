@@ -62,8 +62,8 @@ const otherPropertiesSection = "\n## Other Kafka properties\n\n" +
 	"  `ssl.engine.factory.class`, an `ssl.trustmanager.algorithm` other than PKIX or SunX509, `security.providers`,\n" +
 	"  a config provider other than Kafka's env, file and directory providers, and the GSSAPI and OAUTHBEARER\n" +
 	"  mechanisms on a SASL listener.\n" +
-	"- Outside a lab, so do the Java classes of `create.topic.policy.class.name`, `alter.config.policy.class.name` and\n" +
-	"  `client.quota.callback.class`. A proxy leaves them to Kafka.\n" +
+	"- Outside a lab, so do the Java classes of `create.topic.policy.class.name`,\n" +
+	"  `alter.config.policy.class.name` and `client.quota.callback.class`. A proxy leaves them to Kafka.\n" +
 	"- An unknown property is a warning that suggests the closest name, or an error with `--strict`.\n"
 
 // writeEngineProperties writes the section on the properties that the broker passes to its engine without reading them.

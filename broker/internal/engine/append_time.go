@@ -18,7 +18,8 @@ type appendTimes struct {
 	millis  int64
 }
 
-// add returns a copy of the partitions whose batches [appendTimes.stamp] will change. The client's request stays as it is.
+// add returns a copy of the partitions whose batches [appendTimes.stamp] will change. The client's request stays as it
+// is.
 func (a *appendTimes) add(partitions []kmsg.ProduceRequestTopicPartition) []kmsg.ProduceRequestTopicPartition {
 	partitions = slices.Clone(partitions)
 	for i := range partitions {

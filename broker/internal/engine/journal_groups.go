@@ -96,7 +96,9 @@ func (e *Engine) readShareStarts(group string) ([]datadir.ShareStart, error) {
 	for _, t := range described.Groups[0].Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 && p.StartOffset >= 0 {
-				starts = append(starts, datadir.ShareStart{Topic: t.TopicID, Partition: p.Partition, Offset: p.StartOffset})
+				starts = append(starts, datadir.ShareStart{
+					Topic: t.TopicID, Partition: p.Partition, Offset: p.StartOffset,
+				})
 			}
 		}
 	}

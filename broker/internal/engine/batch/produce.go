@@ -23,7 +23,8 @@ func (v *Validator) checkRules(topic string, p *kmsg.ProduceRequestTopicPartitio
 	case rules.NeedsKeys && !v.allRecords(p.Records, hasKey):
 		return rejection{
 			kerr.InvalidRecord,
-			fmt.Sprintf("Compacted topic cannot accept message without key in topic partition %s-%d.", topic, p.Partition),
+			fmt.Sprintf("Compacted topic cannot accept message without key in topic partition %s-%d.",
+				topic, p.Partition),
 		}
 	}
 	return rejection{}

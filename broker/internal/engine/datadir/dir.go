@@ -93,8 +93,8 @@ func checkCluster(path, clusterID string) error {
 
 // prepare reads the saved state, and repairs the files if the last stop was not clean or a partition has changed since
 // its snapshot. It then brings each partition's snapshot up to date. It also removes the marker of a clean stop,
-// kfake's saved broker configs and the list of deleted groups, and restores the start offsets of share groups. Finally it
-// shortens the strings that kfake could not send.
+// kfake's saved broker configs and the list of deleted groups, and restores the start offsets of share groups. Finally
+// it shortens the strings that kfake could not send.
 func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 	partitions, err := d.read(durable)
 	if err != nil {

@@ -90,7 +90,8 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 	}
 	if unused := serverconfig.UnusedVariables(cfg.Properties); len(unused) > 0 && !o.fromEnv {
 		if o.config == "" && len(o.overrides) == 0 {
-			return cli.NotRun(fmt.Errorf("the broker would ignore %s, and be open to everyone: add --from-env", strings.Join(unused, ", ")))
+			return cli.NotRun(fmt.Errorf("the broker would ignore %s, and be open to everyone: add --from-env",
+				strings.Join(unused, ", ")))
 		}
 		cfg.Warnings = append(cfg.Warnings, "these variables are not used without --from-env: "+strings.Join(unused, ", "))
 	}
