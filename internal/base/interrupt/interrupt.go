@@ -1,0 +1,93 @@
+// Package interrupt decides what SIGINT and SIGTERM do to a command.
+//
+// By default they end the process at once, also while it reads or computes. A command that must clean up, or that ends
+// well on a signal, calls [Catch] after it has read its input. Any other code that would leave something behind calls
+// [Postpone] or [MkdirTemp].
+//
+// The package touches no signal unless the program has called [Manage], so packages that other programs link can use it.
+package interrupt
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/signal"
+	"slices"
+	"sync"
+	"syscall"
+)
+
+// process is the state of this process's signals. mu guards the other fields.
+var process struct { //nolint:gochecknoglobals // signals apply to the whole process
+	mu      sync.Mutex
+	cancel  context.CancelCauseFunc // ends the context of Manage; nil before Manage
+	caught  bool                    // Catch was called
+	holds   int                     // the calls of Postpone that have not been released
+	pending syscall.Signal          // the signal that ends the process after the last release, or 0
+}
+
+// Manage gives this package the process's signals. It returns the context that a signal ends after [Catch].
+func Manage() context.Context {
+	process.mu.Lock()
+	defer process.mu.Unlock()
+	ctx, cancel := context.WithCancelCause(context.Background())
+	process.cancel = cancel
+	return ctx
+}
+
+// Catch makes SIGINT and SIGTERM end the context of [Manage] instead of the process, from now on. A read from a pipe or
+// a terminal does not notice that, so read all input first. Further calls do nothing.
+func Catch() {
+	process.mu.Lock()
+	defer process.mu.Unlock()
+	if process.cancel == nil || process.caught {
+		return
+	}
+	process.caught = true
+	cancel := process.cancel
+	received := make(chan os.Signal, 1)
+	signal.Notify(received, syscall.SIGINT, syscall.SIGTERM)
+	go func() { cancel(errors.New((<-received).String() + " signal received")) }()
+}
+
+// Postpone keeps SIGINT, SIGTERM and SIGHUP from ending the process until release is called. Such a signal ends the returned
+// context, and release then ends the process with it. Calls may overlap: the last release does that. release is safe to
+// call twice. After [Catch], Postpone returns ctx itself.
+func Postpone(ctx context.Context) (_ context.Context, release func()) {
+	process.mu.Lock()
+	defer process.mu.Unlock()
+	if process.cancel == nil || process.caught {
+		return ctx, func() {}
+	}
+	process.holds++
+	// SIGTERM is never reported as ignored, so the list is not empty, which would mean all signals.
+	signals := slices.DeleteFunc([]os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}, signal.Ignored)
+	received := make(chan os.Signal, 1)
+	signal.Notify(received, signals...)
+	ctx, stop := signal.NotifyContext(ctx, signals...)
+	if process.pending != 0 {
+		stop()
+	}
+	return ctx, sync.OnceFunc(func() {
+		stop()
+		signal.Stop(received)
+		close(received)
+		endHold(<-received)
+	})
+}
+
+// endHold ends one call of [Postpone], during which a signal was received unless that is nil.
+func endHold(received os.Signal) {
+	process.mu.Lock()
+	defer process.mu.Unlock()
+	process.holds--
+	if number, ok := received.(syscall.Signal); ok {
+		process.pending = number
+	}
+	if process.holds > 0 || process.pending == 0 {
+		return
+	}
+	signal.Reset(process.pending)
+	_ = syscall.Kill(os.Getpid(), process.pending) // this process exists
+	select {}                                      // another thread may take the signal
+}
