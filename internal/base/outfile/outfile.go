@@ -3,6 +3,7 @@
 package outfile
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/google/renameio/v2"
+
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 )
 
 // Write writes content to path, following symbolic links. A regular file is replaced atomically, and keeps its mode
@@ -22,43 +25,166 @@ import (
 // directory or may create files in it. A stream (see [IsStream]) is written to directly. If path is a link, it must
 // belong to root, the effective user or the user who ran sudo.
 func Write(path string, content []byte, perm fs.FileMode) error {
-	const allowInPlace = true
-	return write(path, content, perm, allowInPlace)
+	_, err := WriteAll([]File{{Path: path, Content: content, Perm: perm}})
+	return err
 }
 
 // Replace is [Write] for a file that another process may have open. It fails where Write would overwrite the file in place.
 func Replace(path string, content []byte, perm fs.FileMode) error {
-	const allowInPlace = false
-	return write(path, content, perm, allowInPlace)
+	_, err := WriteAll([]File{{Path: path, Content: content, Perm: perm, mayBeOpen: true}})
+	return err
 }
 
-func write(path string, content []byte, perm fs.FileMode, inPlace bool) error {
-	old, err := os.Stat(path)
+// File holds the arguments of one [Write].
+type File struct {
+	Path    string
+	Content []byte
+	Perm    fs.FileMode
+
+	mayBeOpen bool // see [Replace]
+}
+
+// WriteAll is [Write] for files that belong together. It writes all their content before it renames the first, so a full
+// disk or a signal leaves all the old files or all the new ones. Only files that are overwritten in place can be mixed.
+// Streams are written last. After an error, failed is the path of the file that caused it.
+func WriteAll(files []File) (failed string, _ error) {
+	var regular, streams []*output
+	for _, f := range files {
+		o, err := locate(f)
+		switch {
+		case err != nil:
+			return f.Path, err
+		case o.isStream():
+			streams = append(streams, o)
+		default:
+			regular = append(regular, o)
+		}
+	}
+	if path, err := replaceAll(regular); err != nil {
+		return path, err
+	}
+	return forEach(streams, func(o *output) error { return writeStream(o.Path, o.descriptor, o.Content) })
+}
+
+// replaceAll implements [WriteAll] for regular files.
+func replaceAll(outputs []*output) (failed string, _ error) {
+	ctx, release := interrupt.Postpone(context.Background())
+	defer release()
+	defer func() {
+		for _, o := range outputs {
+			o.removeTemporary()
+		}
+	}()
+	if path, err := forEach(outputs, (*output).writeTemporary); err != nil {
+		return path, err
+	}
+	// The same Ctrl-C may have ended the writer of the command's input, so the content can be a part.
+	if ctx.Err() != nil {
+		return "", context.Cause(ctx)
+	}
+	// Overwriting can still fill the disk, so it comes before the renames.
+	if path, err := forEach(outputs, (*output).overwriteIfInPlace); err != nil {
+		return path, err
+	}
+	return forEach(outputs, (*output).rename)
+}
+
+// forEach calls step for each output, and stops at the first error.
+func forEach(outputs []*output, step func(*output) error) (failed string, _ error) {
+	for _, o := range outputs {
+		if err := step(o); err != nil {
+			if cause, ok := errors.AsType[*fs.PathError](err); ok {
+				cause.Path = o.Path // not the temporary file
+			}
+			return o.Path, err
+		}
+	}
+	return "", nil
+}
+
+// output is a file that is being written.
+type output struct {
+	File
+
+	target     string      // Path after its symbolic links
+	descriptor int         // the number of a target in /dev/fd, or -1
+	old        fs.FileInfo // nil for a new file
+	temporary  *renameio.PendingFile
+	inPlace    bool // the target cannot be replaced by a rename
+}
+
+func locate(f File) (*output, error) {
+	old, err := os.Stat(f.Path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+		return nil, err
 	}
-	target, descriptor, err := resolveLinks(path)
+	target, descriptor, err := resolveLinks(f.Path)
+	return &output{File: f, target: target, descriptor: descriptor, old: old}, err
+}
+
+func (o *output) isStream() bool {
+	return o.descriptor >= 0 || o.old != nil && !o.old.Mode().IsRegular()
+}
+
+// writeTemporary writes the content to a temporary file beside the target, with the mode and, if possible, the owner of
+// the old file.
+func (o *output) writeTemporary() (err error) {
+	o.temporary, err = renameio.NewPendingFile(o.target,
+		renameio.WithTempDir(filepath.Dir(o.target)), renameio.WithPermissions(o.Perm), renameio.WithExistingPermissions())
 	if err != nil {
+		return o.chooseInPlace(err)
+	}
+	if o.old == nil {
+		chownToSudoUser(o.temporary.File)
+	} else if owner, ok := o.old.Sys().(*syscall.Stat_t); ok {
+		_ = o.temporary.Chown(int(owner.Uid), int(owner.Gid)) // best effort: only root may change a file's owner
+	}
+	if _, err = o.temporary.Write(o.Content); err != nil {
 		return err
 	}
-	if descriptor >= 0 || old != nil && !old.Mode().IsRegular() {
-		return writeStream(path, descriptor, content)
-	}
-	err = replace(target, content, perm, old)
+	return o.temporary.Sync() // some file systems report a full disk only now
+}
+
+// chooseInPlace sets inPlace if err says that the target cannot be replaced by a rename. It returns any other error.
+func (o *output) chooseInPlace(err error) error {
 	// The directory is read-only, the file is a mount point as in a container, or the temporary name is too long.
 	for _, cannotRename := range []error{fs.ErrPermission, syscall.EROFS, syscall.EBUSY, syscall.ENAMETOOLONG} {
 		if !errors.Is(err, cannotRename) {
 			continue
 		}
-		if old != nil && !inPlace {
+		if o.old != nil && o.mayBeOpen {
 			return fmt.Errorf("the file may be in use and cannot be replaced atomically (%w): choose another name", cannotRename)
 		}
-		return overwrite(target, content, perm, old == nil)
-	}
-	if cause, ok := errors.AsType[*fs.PathError](err); ok {
-		cause.Path = path // not the temporary file
+		o.inPlace = true
+		return nil
 	}
 	return err
+}
+
+func (o *output) overwriteIfInPlace() error {
+	if !o.inPlace {
+		return nil
+	}
+	o.removeTemporary()
+	return overwrite(o.target, o.Content, o.Perm, o.old == nil)
+}
+
+// rename gives the temporary file the target's name. If that is refused, it overwrites the target.
+func (o *output) rename() error {
+	if o.inPlace {
+		return nil
+	}
+	if err := o.chooseInPlace(o.temporary.CloseAtomicallyReplace()); err != nil {
+		return err
+	}
+	return o.overwriteIfInPlace()
+}
+
+func (o *output) removeTemporary() {
+	if o.temporary != nil {
+		_ = o.temporary.Cleanup() // it matters only after a failure, whose error is returned instead
+		o.temporary = nil
+	}
 }
 
 // IsStream reports whether path is a device, a pipe, a socket or a file descriptor of this process, such as /dev/stdout.
@@ -114,26 +240,6 @@ func checkLinkOwner(link string) error {
 	return nil
 }
 
-// replace writes content to a temporary file and renames it to path. The old parameter describes the existing file,
-// whose mode and owner are kept if possible, or is nil if there is none.
-func replace(path string, content []byte, perm fs.FileMode, old fs.FileInfo) error {
-	f, err := renameio.NewPendingFile(path,
-		renameio.WithTempDir(filepath.Dir(path)), renameio.WithPermissions(perm), renameio.WithExistingPermissions())
-	if err != nil {
-		return err
-	}
-	defer f.Cleanup() //nolint:errcheck // Cleanup matters only after a failure, whose error is returned instead
-	if old == nil {
-		chownToSudoUser(f.File)
-	} else if owner, ok := old.Sys().(*syscall.Stat_t); ok {
-		_ = f.Chown(int(owner.Uid), int(owner.Gid)) // best effort: only root may change a file's owner
-	}
-	if _, err = f.Write(content); err != nil {
-		return err
-	}
-	return f.CloseAtomicallyReplace()
-}
-
 // overwrite writes a file in place. It first extends the file, so that a full disk leaves the old content.
 func overwrite(path string, content []byte, perm fs.FileMode, isNew bool) (err error) {
 	flags := os.O_WRONLY | os.O_CREATE | syscall.O_NOFOLLOW
@@ -176,7 +282,7 @@ func writeStream(path string, descriptor int, content []byte) (err error) {
 	return errors.Join(err, f.Close())
 }
 
-// openStream waits only briefly for the reader of a named pipe, because Ctrl-C does not interrupt a blocking open.
+// openStream waits only briefly for the reader of a named pipe, because a caught signal does not interrupt a blocking open.
 func openStream(path string) (int, error) {
 	const timeout = 5 * time.Second
 	for began := time.Now(); time.Since(began) < timeout; <-time.After(10 * time.Millisecond) {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 )
@@ -63,6 +65,12 @@ func WriteOutput(flag, path string, content []byte) error {
 	return OutputError(flag, path, outfile.Write(path, content, 0o644))
 }
 
+// WriteOutputs is [WriteOutput] for files that belong together. It writes them with [outfile.WriteAll].
+func WriteOutputs(flag string, files []outfile.File) error {
+	failed, err := outfile.WriteAll(files)
+	return OutputError(flag, failed, err)
+}
+
 // OutputError adds the flag and the path to an error from writing an output file. It returns nil if err is nil.
 func OutputError(flag, path string, err error) error {
 	if err == nil {
@@ -84,6 +92,8 @@ func writable(path string) error {
 		}
 		return unix.Faccessat(unix.AT_FDCWD, path, unix.W_OK, unix.AT_EACCESS) // opening a pipe would end its reader
 	}
+	_, release := interrupt.Postpone(context.Background())
+	defer release()
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return nil // a symbolic link to a file that does not exist yet

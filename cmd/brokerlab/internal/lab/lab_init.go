@@ -337,18 +337,15 @@ func (o *labInitOptions) write(env cli.Env, files []reproduce.File) error {
 	if o.output == "" {
 		onDisk = files[1:]
 	}
+	var outputs []outfile.File
 	for _, f := range onDisk {
 		if err := o.mayWrite(o.path(f)); err != nil {
 			return err
 		}
+		outputs = append(outputs, outfile.File{Path: o.path(f), Content: f.Content, Perm: 0o644})
 	}
-	for _, f := range onDisk {
-		if err := cli.WriteOutput("--output", o.path(f), f.Content); err != nil {
-			return err
-		}
-	}
-	if o.output != "" {
-		return nil
+	if err := cli.WriteOutputs("--output", outputs); err != nil || o.output != "" {
+		return err
 	}
 	_, err := env.Stdout.Write(files[0].Content)
 	return err

@@ -54,6 +54,7 @@ func writeExample(w io.Writer, name string, force bool) error {
 		}
 	}
 	var b strings.Builder
+	var outputs []outfile.File
 	for i, file := range e.Files {
 		if current[i] {
 			fmt.Fprintf(&b, "%s is up to date\n", file)
@@ -63,11 +64,11 @@ func writeExample(w io.Writer, name string, force bool) error {
 		if bytes.HasPrefix(e.Content(i), []byte("#!")) {
 			mode = 0o755
 		}
-		err = outfile.Write(file, e.Content(i), mode)
-		if err != nil {
-			return err
-		}
+		outputs = append(outputs, outfile.File{Path: file, Content: e.Content(i), Perm: mode})
 		fmt.Fprintf(&b, "wrote %s\n", file)
+	}
+	if err = cli.WriteOutputs("write", outputs); err != nil {
+		return err
 	}
 	if heading, commands := nextSteps(e); len(commands) > 0 {
 		fmt.Fprintf(&b, "\n%s:\n  %s\n", heading, strings.Join(commands, "\n  "))
