@@ -17,6 +17,7 @@ import (
 	"github.com/goccy/go-yaml/parser"
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
 // Limits that keep a hostile file from using excessive CPU time or memory.
@@ -34,9 +35,9 @@ func Load(path string) (*Lab, error) { return LoadWith(path, nil) }
 // LoadWith is like [Load], but vars overrides the values of the file's variables. It ignores names that the file does
 // not declare: see [Lab.Vars].
 func LoadWith(path string, vars map[string]string) (*Lab, error) {
-	text, err := os.ReadFile(path)
+	text, err := ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("read lab file: %w", err)
+		return nil, err
 	}
 	return parseWith(path, text, vars, nil)
 }
@@ -44,9 +45,9 @@ func LoadWith(path string, vars map[string]string) (*Lab, error) {
 // LoadNodes is like [LoadWith], but leaves out the clients and steps. It gives the nodes of a scenario whose groups no
 // longer fit their config-file.
 func LoadNodes(path string, vars map[string]string) (*Lab, error) {
-	text, err := os.ReadFile(path)
+	text, err := ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("read lab file: %w", err)
+		return nil, err
 	}
 	file, r := decodeFile(path, text, vars)
 	if file == nil {
@@ -59,6 +60,24 @@ func LoadNodes(path string, vars map[string]string) (*Lab, error) {
 		return nil, err
 	}
 	return lab, nil
+}
+
+// ReadFile returns the text of the lab file at path. It stops at the size that no lab file can have, with an [InvalidError].
+func ReadFile(path string) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("read lab file: %w", err)
+	}
+	defer file.Close() //nolint:errcheck // the file is only read
+	text, err := texttable.ReadAll(file, maxEncodedBytes)
+	switch {
+	case errors.Is(err, texttable.ErrTooLarge):
+		message := fmt.Sprintf("is more than %d bytes long: a lab file has at most %d", maxEncodedBytes, maxFileBytes)
+		return nil, InvalidError{{path, 1, 1, message}}
+	case err != nil:
+		return nil, fmt.Errorf("read lab file: %w", err)
+	}
+	return text, nil
 }
 
 // Parse parses and resolves the text of a lab file. path is the file name in error messages, and relative paths in the

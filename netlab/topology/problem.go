@@ -57,13 +57,13 @@ const maxProblems = 100
 // key. It records nothing once there are more than maxProblems, or if path contains or lies inside a value that could
 // not be decoded.
 func (r *reporter) errorAt(path, format string, args ...any) {
+	if len(r.problems) > maxProblems {
+		return
+	}
 	for _, unreadable := range r.unreadablePaths {
 		if isWithin(unreadable, path) || isWithin(path, unreadable) {
 			return // the problem would only be a consequence of the unreadable value
 		}
-	}
-	if len(r.problems) > maxProblems {
-		return
 	}
 	pos, ok := r.positions[path]
 	for !ok && path != "" {

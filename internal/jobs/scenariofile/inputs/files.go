@@ -3,6 +3,7 @@
 package inputs
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -117,7 +118,11 @@ func (w *walk) entry(path string) error {
 }
 
 func (w *walk) yamlFile(path string) error {
-	text, err := os.ReadFile(path)
+	text, err := topology.ReadFile(path)
+	if _, isTooLarge := errors.AsType[topology.InvalidError](err); isTooLarge {
+		w.files = append(w.files, path) // it is reported with the other invalid files
+		return nil
+	}
 	if err != nil {
 		return err
 	}
