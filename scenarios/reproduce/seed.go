@@ -162,11 +162,25 @@ func (t *labTarget) anyAddress() (netip.Addr, error) {
 	return netip.Addr{}, errors.New("no subnet of the lab has the broker's address family, so no client can reach it")
 }
 
-// seedTopics creates the topics. A topic that exists already is not an error.
+// seedTopics creates the topics in batches, and stops after a batch with an error. A topic that exists already is not an error.
 func seedTopics(ctx context.Context, client *kgo.Client, topics []topology.Topic) error {
-	if len(topics) == 0 {
-		return nil
+	for len(topics) > 0 {
+		count := 1
+		partitions := topics[0].Partitions
+		for count < len(topics) && partitions+topics[count].Partitions <= batchSize {
+			partitions += topics[count].Partitions
+			count++
+		}
+		if err := createTopics(ctx, client, topics[:count]); err != nil {
+			return err
+		}
+		topics = topics[count:]
 	}
+	return nil
+}
+
+// createTopics sends one request. Its error has each of the broker's reasons once, with the first topic that it applies to.
+func createTopics(ctx context.Context, client *kgo.Client, topics []topology.Topic) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = 30_000
 	const defaultReplication = -1 // selects the broker's default.replication.factor
@@ -185,10 +199,15 @@ func seedTopics(ctx context.Context, client *kgo.Client, topics []topology.Topic
 		return fmt.Errorf("create topics: %w", err)
 	}
 	var errs []error
+	reported := map[string]bool{}
 	for _, t := range resp.Topics {
-		if t.ErrorCode != 0 && t.ErrorCode != kerr.TopicAlreadyExists.Code {
-			errs = append(errs, fmt.Errorf("create topic %s: %s (%d) %s",
-				t.Topic, kerr.TypedErrorForCode(t.ErrorCode).Message, t.ErrorCode, deref(t.ErrorMessage)))
+		if t.ErrorCode == 0 || t.ErrorCode == kerr.TopicAlreadyExists.Code {
+			continue
+		}
+		reason := fmt.Sprintf("%s (%d) %s", kerr.TypedErrorForCode(t.ErrorCode).Message, t.ErrorCode, deref(t.ErrorMessage))
+		if !reported[reason] {
+			reported[reason] = true
+			errs = append(errs, fmt.Errorf("create topic %s: %s", t.Topic, reason))
 		}
 	}
 	return errors.Join(errs...)
@@ -213,8 +232,8 @@ func seedUsers(ctx context.Context, client *kgo.Client, node *netlab.Node, users
 	return nil
 }
 
-// batchSize is the number of users or ACLs that one request creates. Kafka's controller accepts at most 10,000 records
-// from one request.
+// batchSize is the number of partitions, users or ACLs that one request creates. Kafka's controller accepts at most
+// 10,000 records from one request.
 const batchSize = 1000
 
 // seedSCRAM creates credentials, and waits until the broker has them.
