@@ -23,9 +23,10 @@ func (dir labDir) isKept() bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// Temporary reports whether this process built the lab with [Options.Temporary].
+// Temporary reports whether this process built the lab with [Options.Temporary], and it has not been kept.
 func (l *Lab) Temporary() bool {
-	return l.state.Creator == os.Getpid() && l.state.CreatorNamespace == pidNamespace()
+	isCreator := l.state.Creator == os.Getpid() && l.state.CreatorNamespace == pidNamespace()
+	return isCreator && !l.Kept()
 }
 
 // pidNamespace returns a string that identifies this process's PID namespace.

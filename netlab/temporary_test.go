@@ -26,6 +26,16 @@ func TestUpReplacesATemporaryLabThatIsBeingRemoved(t *testing.T) {
 	}
 }
 
+// A later process can get the PID of the lab's creator.
+func TestAKeptLabIsNotTemporary(t *testing.T) {
+	t.Parallel()
+	lab := Lab{dir: labDir(t.TempDir()), state: &labState{Creator: os.Getpid(), CreatorNamespace: pidNamespace()}}
+	before := lab.Temporary()
+	if err := lab.Keep(); err != nil || !before || lab.Temporary() {
+		t.Errorf("Temporary = %v before Keep (%v) and %v after it, want true and false", before, err, lab.Temporary())
+	}
+}
+
 func TestALabIsNotTemporaryForItsCreatorsPIDInAnotherContainer(t *testing.T) {
 	t.Parallel()
 	lab := Lab{state: &labState{Creator: os.Getpid(), CreatorNamespace: "pid:[1]"}}

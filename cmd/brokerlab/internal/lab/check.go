@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/mistakes"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
@@ -130,6 +132,7 @@ func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Ru
 		run.Target = "the cluster at " + o.Servers
 		run.Results, run.Err = o.checkCluster(ctx, env, book, tell)
 	} else {
+		interrupt.Catch()
 		run.Target = stage.Product{Kafka: book.Node.Version}.Title()
 		run.Results, run.Err = o.checkLab(ctx, file, book, p, tell)
 	}
@@ -198,7 +201,7 @@ func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*top
 // checkLab brings the lab up, checks it, and removes it.
 func (o *checkOptions) checkLab(ctx context.Context, file *topology.Lab, book *reproduce.Book, p *cli.Progress, tell func(done, of int)) (_ []reproduce.Result, err error) {
 	up, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("not up within %v (--wait)", o.wait))
-	lab, err := templab.Up(up, file, netlab.Options{Progress: p.Set, Temporary: !o.keep})
+	lab, err := o.upLab(up, file, p)
 	cancel()
 	if err != nil {
 		return nil, err
@@ -209,16 +212,47 @@ func (o *checkOptions) checkLab(ctx context.Context, file *topology.Lab, book *r
 			return
 		}
 		p.Set("taking down " + lab.Name())
-		down, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
-		defer cancel()
-		err = errors.Join(err, lab.Down(down))
+		err = errors.Join(err, templab.Down(ctx, lab))
 	}()
 	p.Set("creating users and ACLs")
 	err = book.Seed(ctx, lab, file)
+	if err == nil && o.keep {
+		err = lab.Keep()
+	}
 	if err != nil {
 		return nil, err
 	}
 	return book.CheckLab(ctx, lab, tell)
+}
+
+// checkLabs is the kind, and so the name prefix, of the temporary labs that check builds.
+const checkLabs templab.Kind = "check"
+
+// upLab returns the lab of the file's name if that is up, or if --keep asks for it. Otherwise it builds a lab with a name
+// of its own, which no other command will use or remove.
+func (o *checkOptions) upLab(ctx context.Context, file *topology.Lab, p *cli.Progress) (*netlab.Lab, error) {
+	if err := netlab.Privileges(); err != nil {
+		return nil, err
+	}
+	if err := checkLabs.Remove(ctx, templab.Exited); err != nil {
+		return nil, err
+	}
+	named := *file
+	if !o.keep && !isUp(ctx, file.Name) {
+		named.Name = checkLabs.Name(os.Getpid(), 1)
+	}
+	return templab.Up(ctx, &named, netlab.Options{Progress: p.Set, Temporary: true})
+}
+
+// isUp reports whether the lab of this name has been built, and its owner is running.
+func isUp(ctx context.Context, name string) bool {
+	lab, err := netlab.Open(name, netlab.Options{})
+	if err != nil {
+		return false
+	}
+	defer lab.Close() //nolint:errcheck // only handles are closed
+	status, err := lab.Inspect(ctx)
+	return err == nil && status.State == netlab.LabUp
 }
 
 func (o *checkOptions) checkCluster(ctx context.Context, env cli.Env, book *reproduce.Book, tell func(done, of int)) ([]reproduce.Result, error) {
@@ -233,6 +267,7 @@ func (o *checkOptions) checkCluster(ctx context.Context, env cli.Env, book *repr
 	if config.User != "" && name != "User:"+config.User {
 		printHanging(env.Stderr, "warning: ", fmt.Sprintf("--principal is %s, but %s logs in as %s", name, o.Config, config.User))
 	}
+	interrupt.Catch()
 	return book.CheckCluster(ctx, reproduce.Cluster{Servers: seeds, Config: config, Principal: name}, tell)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/testlab"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
@@ -39,8 +40,8 @@ func newLabUp(env cli.Env) *cobra.Command {
 		Use:   "up FILE",
 		Short: "Build a lab from a lab file and leave it running",
 		Long: `Build a lab, wait until all listeners are open, create its topics and ACLs, and print how to connect. If the lab is
-already up, only its stopped nodes are started. If the build fails, everything is removed again. Missing Apache Kafka versions are
-fetched first, with Maven.
+already up, only its stopped nodes are started. If a new lab fails or is interrupted, everything is removed again. Missing Apache
+Kafka versions are fetched first, with Maven.
 
 Exit status: 0 if the lab is up, 1 if it could not be built, 2 if the file is invalid.`,
 		Example: runningLab + "  sudo brokerlab lab down one-broker",
@@ -57,7 +58,7 @@ Exit status: 0 if the lab is up, 1 if it could not be built, 2 if the file is in
 
 // load reads the lab file, and returns the options with which the lab is built.
 func (o *labUpOptions) load(ctx context.Context, env cli.Env, file string) (*topology.Lab, netlab.Options, error) {
-	var options netlab.Options
+	options := netlab.Options{Temporary: true, Creator: o.testPID} // a user's lab is kept when it is complete
 	if o.noIPv6 {
 		options.NoIPv6 = "--no-ipv6 was given"
 	}
@@ -65,8 +66,6 @@ func (o *labUpOptions) load(ctx context.Context, env cli.Env, file string) (*top
 		topo, err := topology.Load(file)
 		return topo, options, err
 	}
-	options.Temporary = true
-	options.Creator = o.testPID
 	text, err := io.ReadAll(env.Stdin)
 	if err != nil {
 		return nil, options, err
@@ -86,7 +85,7 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	needsSeed := false
 	if err == nil {
 		topo = labconfig.WithAdmin(topo)
-		needsSeed = reproduce.Wants(topo) || options.Temporary && testlab.NeedsCredentials(topo)
+		needsSeed = reproduce.Wants(topo) || o.testPID != 0 && testlab.NeedsCredentials(topo)
 	}
 	if needsSeed {
 		_, err = reproduce.Open(topo)
@@ -102,6 +101,7 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	if err != nil {
 		return err
 	}
+	interrupt.Catch()
 	ctx, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("the lab did not come up within %v (--wait)", o.wait))
 	defer cancel()
 	p := cli.NewProgress(env.Stderr)
@@ -109,18 +109,11 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 		options.Progress = p.Set
 	}
 	lab, err := netlab.Up(ctx, topo, options)
-	if err == nil && needsSeed {
-		p.Set("creating topics and ACLs")
-		err = reproduce.Seed(ctx, lab, topo)
-		if err != nil && options.Temporary { // the test does not learn the lab's name
-			err = errors.Join(err, lab.Down(context.WithoutCancel(ctx)))
-		}
+	var st *netlab.Status
+	if err == nil {
+		st, err = o.complete(ctx, lab, topo, needsSeed, p)
 	}
 	p.Stop()
-	if err != nil {
-		return err
-	}
-	st, err := lab.Inspect(ctx)
 	if err != nil {
 		return err
 	}
@@ -133,6 +126,29 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 		}{st, labconfig.FindUntested(topo), o.testInputs})
 	}
 	return printUp(env.Stdout, lab, st)
+}
+
+// complete creates the topics and ACLs of a lab whose nodes are ready, and lets the lab outlive this process. After an error
+// it removes the lab, unless that was up before.
+func (o *labUpOptions) complete(
+	ctx context.Context, lab *netlab.Lab, topo *topology.Lab, needsSeed bool, p *cli.Progress,
+) (st *netlab.Status, err error) {
+	if needsSeed {
+		p.Set("creating topics and ACLs")
+		err = reproduce.Seed(ctx, lab, topo)
+	}
+	if err == nil {
+		st, err = lab.Inspect(ctx)
+	}
+	if err == nil && lab.Temporary() {
+		err = lab.Keep()
+	}
+	isNew := lab.Temporary() || o.testPID != 0
+	if err != nil && isNew {
+		p.Set("taking down " + lab.Name())
+		err = errors.Join(err, templab.Down(ctx, lab))
+	}
+	return st, err
 }
 
 // fetchMissingKafkas downloads the Kafka releases that a lab's nodes need and that are not installed on this machine.
