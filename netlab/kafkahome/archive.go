@@ -3,6 +3,7 @@ package kafkahome
 import (
 	"archive/tar"
 	"compress/gzip"
+	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 )
 
@@ -67,6 +69,9 @@ func openArchive(name string) (Home, error) {
 	}
 	dest := filepath.Join(dir, unpackedDir, fmt.Sprintf("%.16x", sum.Sum(nil)))
 	if _, err = os.Lstat(dest); err != nil {
+		ctx, release := interrupt.Postpone(context.Background())
+		defer release()
+		context.AfterFunc(ctx, func() { _ = file.Close() }) // unpack then fails, and removes its directory
 		err = unpack(io.NewSectionReader(file, 0, size), dest)
 	}
 	if err != nil {

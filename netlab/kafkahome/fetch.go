@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 )
 
@@ -110,6 +111,8 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 	if err != nil {
 		return err
 	}
+	ctx, release := interrupt.Postpone(ctx) // until Maven has exited and the directory is removed
+	defer release()
 	temp, err := createTempDir(dir)
 	if err != nil {
 		return err

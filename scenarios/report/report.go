@@ -1,6 +1,7 @@
 package report
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 	"github.com/brokerlab/brokerlab/scenarios/internal/failure"
@@ -357,6 +359,8 @@ func Reset(folder string) error {
 			return fmt.Errorf("remove the earlier report: %w", err)
 		}
 	}
+	_, release := interrupt.Postpone(context.Background())
+	defer release()
 	probe, err := os.CreateTemp(folder, ".probe-*")
 	if err != nil {
 		return fmt.Errorf("write to the report directory: %w", err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -124,11 +125,11 @@ func (s *Setup) writeExpectLines(b *bytes.Buffer) error {
 // readBack writes the files to a temporary directory, and loads them as "brokerlab check" does. It also checks that
 // every expected principal can log in.
 func readBack(files []File) (err error) {
-	dir, err := os.MkdirTemp("", "brokerlab-init-")
+	dir, remove, err := interrupt.MkdirTemp("brokerlab-init-")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	defer func() { err = errors.Join(err, remove()) }()
 	for _, f := range files {
 		err = os.WriteFile(filepath.Join(dir, f.Name), f.Content, 0o600)
 		if err != nil {

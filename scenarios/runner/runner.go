@@ -10,6 +10,7 @@ package runner
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -67,6 +68,9 @@ type Options struct {
 	Capture bool
 	// Timeout limits the whole run. Zero means no limit. Each spec also has its own timeout.
 	Timeout time.Duration
+	// Interrupted, if not nil, is closed after SIGINT or SIGTERM. A program that catches those signals sets it, because
+	// Ginkgo notices only those that arrive after it has started. After an earlier one, no spec runs and [Run] fails.
+	Interrupted <-chan struct{}
 	// Heartbeat is the interval at which a running spec is reported as still running. Zero means 10 seconds, or 1
 	// second with Live.
 	Heartbeat time.Duration
@@ -134,6 +138,13 @@ func Run(o Options) (*report.Report, error) {
 	p := &progress{out: o.Out, total: total, heartbeat: o.Heartbeat, live: o.Live}
 	gomega.RegisterFailHandler(ginkgo.Fail)
 	failure.PrintAsText()
+	var earlyInterrupt error
+	ginkgo.ReportBeforeSuite(func(ginkgo.Report) { earlyInterrupt = o.interruptError() })
+	ginkgo.BeforeEach(func() {
+		if earlyInterrupt != nil {
+			ginkgo.Skip(earlyInterrupt.Error())
+		}
+	})
 	ginkgo.BeforeEach(stage.SkipForTarget)
 	ginkgo.ReportBeforeEach(p.beginSpec)
 	ginkgo.ReportAfterEach(p.endSpec)
@@ -142,12 +153,25 @@ func Run(o Options) (*report.Report, error) {
 	formatter.ColorableStdOut = io.Discard // the runner prints its own progress
 	ginkgo.RunSpecs(ignoredFailure{}, runName, suiteConfig, reporterConfig)
 	p.stop()
+	if earlyInterrupt != nil {
+		return nil, earlyInterrupt
+	}
 	removeKIPLabels(ginkgoReport.SpecReports)
 	r := report.New(runName, ginkgoReport)
 	r.Target = o.Target.Title()
 	r.SetScale(stage.ScaleFactor())
 	requireKernelFeatures(r)
 	return r, nil
+}
+
+// interruptError returns an error if Interrupted is closed.
+func (o *Options) interruptError() error {
+	select {
+	case <-o.Interrupted:
+		return errors.New("interrupted before the first spec")
+	default:
+		return nil
+	}
 }
 
 // setStageEnv passes the options to package stage, by setting environment variables of this process.

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 )
 
 // lock waits until no other caller attaches to the process. Closing the file releases the lock.
@@ -55,6 +57,8 @@ func (p *process) attach(ctx context.Context, tool string) error {
 		return err
 	}
 
+	ctx, release := interrupt.Postpone(ctx) // until the files in the JVM's /tmp are removed
+	defer release()
 	name := ".brokerlab-agent-" + rand.Text() + ".jar"
 	jar := "/tmp/" + name // as the process sees it
 	cmd, err := p.toolCommand(ctx, tool, []string{"load", "instrument", "false", jar}, []string{"JVMTI.agent_load", jar})

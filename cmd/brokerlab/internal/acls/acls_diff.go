@@ -143,9 +143,9 @@ func (o *aclsDiffOptions) run(ctx context.Context, env cli.Env, args []string) e
 var errNothingCompared = errors.New("no file has any ACLs, so nothing was compared: check the command that wrote them")
 
 // evaluate runs one comparison, with progress on standard error.
-func evaluate(ctx context.Context, env cli.Env, what string, before, after *audit.Policy) ([]audit.Change, error) {
+func evaluate(env cli.Env, what string, before, after *audit.Policy) ([]audit.Change, error) {
 	var changes []audit.Change
-	err := withProgress(ctx, env, what, func(tell func(done, of int)) (err error) {
+	err := withProgress(env, what, func(tell func(done, of int)) (err error) {
 		changes, err = audit.Diff(before, after, tell)
 		return err
 	})
@@ -183,13 +183,13 @@ func (o *aclsDiffOptions) compare(ctx context.Context, env cli.Env, args []strin
 	files := strings.NewReplacer("\nread", "; read", "\npartly", "; partly", "\nskipped", "; skipped").Replace(s.After.Summary())
 	r.inputs = append([]string{strings.Join(strings.Fields(files), " ")}, s.After.Warnings...)
 	a, b := s.Policies()
-	if r.changes, err = evaluate(ctx, env, "resources compared", a, b); err != nil {
+	if r.changes, err = evaluate(env, "resources compared", a, b); err != nil {
 		return nil, err
 	}
 	r.doubts = s.DoubtsBeside(r.changes)
 	r.scope = s.Notes
 	r.overrides = aclexplain.GainedOverrides(s.After, r.changes)
-	err = withProgress(ctx, env, "clients compared", func(tell func(done, of int)) (failed error) {
+	err = withProgress(env, "clients compared", func(tell func(done, of int)) (failed error) {
 		r.logins, failed = s.Logins(tell)
 		return failed
 	})
@@ -198,7 +198,7 @@ func (o *aclsDiffOptions) compare(ctx context.Context, env cli.Env, args []strin
 	}
 	if s.Before.AllowEveryoneAssumed() {
 		a, b = s.AllowingEveryone().Policies()
-		other, failed := evaluate(ctx, env, "resources compared with "+aclsource.AllowEveryoneKey, a, b)
+		other, failed := evaluate(env, "resources compared with "+aclsource.AllowEveryoneKey, a, b)
 		if failed != nil {
 			return nil, failed
 		}
@@ -211,23 +211,23 @@ func (o *aclsDiffOptions) compare(ctx context.Context, env cli.Env, args []strin
 	case len(s.Before.ACLs)+len(s.After.ACLs)+len(r.settings)+len(r.unchecked) == 0:
 		r.same = "Neither the cluster nor the file has any ACLs."
 	case s.HasCIDR():
-		err = r.noteVersion(ctx, env, s)
+		err = r.noteVersion(env, s)
 	}
 	if err != nil || r.hasChanges() {
 		return r, err
 	}
 	doubts, err := s.AssumedSame(func(when string, before, after *audit.Policy) ([]audit.Change, error) {
-		return evaluate(ctx, env, "resources compared "+when, before, after)
+		return evaluate(env, "resources compared "+when, before, after)
 	})
 	r.doubts = append(r.doubts, doubts...)
 	return r, err
 }
 
 // noteVersion names the Kafka version, unless it is assumed and earlier ones give the same result.
-func (r *diffReport) noteVersion(ctx context.Context, env cli.Env, s aclimpact.Sides) error {
+func (r *diffReport) noteVersion(env cli.Env, s aclimpact.Sides) error {
 	if !s.After.Version.Known {
 		a, b := s.Before44().Policies()
-		earlier, err := evaluate(ctx, env, "resources compared for Kafka before 4.4", a, b)
+		earlier, err := evaluate(env, "resources compared for Kafka before 4.4", a, b)
 		if err != nil {
 			return err
 		}

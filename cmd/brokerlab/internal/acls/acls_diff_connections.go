@@ -67,7 +67,7 @@ func (o *aclsDiffOptions) checkConnections(ctx context.Context, env cli.Env, arg
 			s.After.Version = s.Before.Version
 		}
 	}
-	if r.Result, err = checkImpact(ctx, env, s, r.snapshot); err != nil {
+	if r.Result, err = checkImpact(env, s, r.snapshot); err != nil {
 		return err
 	}
 	if s.HasCIDR() && !o.upgrade {
@@ -88,14 +88,14 @@ func (o *aclsDiffOptions) checkConnections(ctx context.Context, env cli.Env, arg
 		r.notes = append(r.notes, "Assumed without --properties: "+assumed+".")
 	}
 	return r.DoubtAssumptions(s, func(other aclimpact.Sides) (*aclimpact.Result, error) {
-		return checkImpact(ctx, env, other, r.snapshot)
+		return checkImpact(env, other, r.snapshot)
 	})
 }
 
-func checkImpact(ctx context.Context, env cli.Env, sides aclimpact.Sides, s *snapshot.Snapshot) (*aclimpact.Result, error) {
+func checkImpact(env cli.Env, sides aclimpact.Sides, s *snapshot.Snapshot) (*aclimpact.Result, error) {
 	before, after := sides.Policies()
 	var result *aclimpact.Result
-	err := withProgress(ctx, env, "resources compared", func(tell func(done, of int)) (err error) {
+	err := withProgress(env, "resources compared", func(tell func(done, of int)) (err error) {
 		result, err = aclimpact.Check(before, after, s, tell)
 		return err
 	})

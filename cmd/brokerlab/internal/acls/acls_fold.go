@@ -137,7 +137,7 @@ func (o *aclsFoldOptions) run(ctx context.Context, env cli.Env, rewrite func(*ac
 		return err
 	}
 	var r rewritten
-	err = withProgress(ctx, env, "groups of ACLs", func(tell func(done, of int)) (err error) {
+	err = withProgress(env, "groups of ACLs", func(tell func(done, of int)) (err error) {
 		r, err = rewrite(s, tell)
 		return err
 	})

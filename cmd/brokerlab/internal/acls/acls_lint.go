@@ -106,7 +106,7 @@ func (o *aclsLintOptions) run(ctx context.Context, env cli.Env) error {
 		}
 	}
 	var result aclexplain.Verdict
-	err = withProgress(ctx, env, "ACLs checked", func(tell func(done, of int)) error {
+	err = withProgress(env, "ACLs checked", func(tell func(done, of int)) error {
 		result = aclexplain.LintReview(review, aclexplain.ReviewOptions{DualStack: o.dualStack, Traffic: traffic, IsCluster: o.Servers != "", Progress: tell})
 		return nil
 	})

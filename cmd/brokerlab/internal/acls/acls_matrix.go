@@ -133,7 +133,7 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 	var cells []audit.Cell
 	var summary *audit.Summary
 	var page []byte
-	err = withProgress(ctx, env, "resources evaluated", func(tell func(done, of int)) (err error) {
+	err = withProgress(env, "resources evaluated", func(tell func(done, of int)) (err error) {
 		options := audit.MatrixOptions{Want: want, Before44: !s.Version.Known, Progress: tell}
 		switch {
 		case o.html, o.report != "":

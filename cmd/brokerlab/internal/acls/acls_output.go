@@ -2,7 +2,6 @@ package acls
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -17,28 +16,12 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 )
 
-// withProgress runs work in a goroutine. work calls report with its progress, which is shown on standard error, such as
-// "3 of 10 resources" for the unit "resources". withProgress returns the error of work, or ctx.Err() as soon as ctx
-// ends. In the second case work keeps running, possibly until the process exits.
-func withProgress(ctx context.Context, env cli.Env, unit string, work func(report func(done, total int)) error) error {
+// withProgress runs work, and returns its error. work calls report with its progress, which is shown on standard error,
+// such as "3 of 10 resources" for the unit "resources".
+func withProgress(env cli.Env, unit string, work func(report func(done, total int)) error) error {
 	progress := cli.NewProgress(env.Stderr)
 	defer progress.Stop()
-	done := make(chan error, 1)
-	go func() {
-		done <- work(func(done, total int) {
-			if ctx.Err() == nil {
-				progress.Set(fmt.Sprintf("%d of %d %s", done, total, unit))
-			}
-		})
-	}()
-	select {
-	case err := <-done:
-		if ctx.Err() == nil {
-			return err
-		}
-	case <-ctx.Done():
-	}
-	return ctx.Err()
+	return work(func(done, total int) { progress.Set(fmt.Sprintf("%d of %d %s", done, total, unit)) })
 }
 
 // wrapped buffers lines that are wrapped to the width of a terminal. Flush returns the first error.

@@ -7,6 +7,7 @@ import (
 	"errors"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchlab"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
@@ -31,6 +32,7 @@ func (o *benchTarget) inLab(
 	if err != nil {
 		return cli.Usage(err.Error())
 	}
+	interrupt.Catch()
 	lab, err := v.Up(ctx, i, keyType, say)
 	if err != nil {
 		return interrupted(ctx, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
@@ -61,6 +62,7 @@ func (w *Watcher) timeoutOptions(requestTimeout time.Duration) []kgo.Opt {
 // If no broker responds, Run returns the error, unless [Watcher.Outlast] was called and an earlier sample got a
 // response. It also fails with exit status 1 if a broker did not respond to the last sample.
 func (w *Watcher) Run(ctx context.Context, query func(context.Context) (responded bool, err error), show func(queryErr error) error) error {
+	interrupt.Catch()
 	ctx, quit := context.WithCancel(ctx)
 	defer quit()
 	if IsTerminal(w.Env.Stdout) {

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -18,23 +16,19 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/lab"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
-// Main runs the command line of this process and returns the exit code. SIGINT and SIGTERM cancel the command, except lab exec:
-// its program replaces the process, and must find these signals as the caller left them.
+// Main runs the command line of this process and returns the exit code. SIGINT and SIGTERM end the process, until the command
+// calls [interrupt.Catch].
 func Main() int {
 	replaceUnusableTempDir()
 	if status, done := runRootless(); done {
 		return status
 	}
-	ctx := context.Background()
-	if len(os.Args) < 3 || os.Args[1] != "lab" || os.Args[2] != "exec" {
-		var stop context.CancelFunc
-		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
-		defer stop()
-	}
+	ctx := interrupt.Manage()
 	env := cli.Env{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
 	if cleansUp(os.Args[1:]) {
 		env = endOnHangup(ctx, env)

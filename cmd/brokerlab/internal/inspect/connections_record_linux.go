@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/recording"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
@@ -79,6 +80,7 @@ func (o *recordOptions) run(ctx context.Context, env cli.Env) error {
 		defer cluster.Kgo.Close()
 		source.Call = cluster.CallAdmin
 	}
+	interrupt.Catch()
 	progress := cli.NewProgress(env.Stderr)
 	r, err := recording.Record(ctx, source, cmp.Or(o.length, math.MaxInt64), o.interval, func(d time.Duration) { progress.Set("recorded for " + textfmt.Age(d)) })
 	progress.Stop()

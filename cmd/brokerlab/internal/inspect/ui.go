@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/snapshot"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
@@ -140,6 +141,7 @@ func (o *uiOptions) run(ctx context.Context, env cli.Env) error {
 			return err
 		}
 	}
+	interrupt.Catch()
 	server.Show(page) //nolint:contextcheck // the server's sampler runs until server.Close, not until a context ends
 	if _, err := fmt.Fprintln(env.Stdout, server.URL()); err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/lab/doctor"
 	"github.com/brokerlab/brokerlab/internal/observe/kernel"
@@ -70,6 +71,7 @@ func runDoctor(ctx context.Context, env cli.Env, f cli.Format) error {
 	if err != nil {
 		return cli.NotRun(err)
 	}
+	interrupt.Catch() // it builds a lab
 	d := diagnose(doctor.Features(ctx, off), doctor.Tools(ctx))
 	if ctx.Err() != nil {
 		return cli.NotRun(context.Cause(ctx))

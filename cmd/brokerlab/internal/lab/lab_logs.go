@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalog"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -96,6 +97,9 @@ func labLogs(ctx context.Context, env cli.Env, args []string, o labLogsOptions) 
 		if err := seekToLastLines(log, o.tail); err != nil {
 			return fmt.Errorf("read the end of %s: %w", log.Name(), err)
 		}
+	}
+	if o.follow {
+		interrupt.Catch()
 	}
 	if _, err := io.Copy(env.Stdout, log); err != nil || !o.follow {
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -27,6 +28,7 @@ func newLabOwner(env cli.Env) *cobra.Command {
 		Hidden: true,
 		Args:   cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
+			interrupt.Catch()
 			log := slog.New(slog.NewTextHandler(env.Stderr, nil))
 			owner := netlab.Owner{Kernel: startKernelCounting, Log: log}
 			return owner.Run(c.Context(), args[0])

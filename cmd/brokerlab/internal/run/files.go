@@ -36,7 +36,7 @@ func isFile(arg string) bool {
 
 // runFiles runs scenario files, and returns an error that determines the exit status.
 func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, flags *pflag.FlagSet) error {
-	options, err := o.runnerOptions([]string{scenariofile.Suite}, io.Discard)
+	options, err := o.runnerOptions(ctx, []string{scenariofile.Suite}, io.Discard)
 	err = errors.Join(err, o.checkFileFlags(files, flags))
 	if err != nil {
 		return err

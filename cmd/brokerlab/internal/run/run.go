@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
@@ -182,11 +183,11 @@ missing or needs root. For files: 0 all passed; 1 one failed; 2 one is invalid o
 }
 
 // runnerOptions validates the flags and converts them to the runner's options.
-func (o *runOptions) runnerOptions(suites []string, out io.Writer) (runner.Options, error) {
+func (o *runOptions) runnerOptions(ctx context.Context, suites []string, out io.Writer) (runner.Options, error) {
 	options := runner.Options{
 		Suites: suites, Focus: o.focus, LabelFilter: o.filter, Seed: o.seed, Scale: o.scale, Repeat: o.repeat,
 		Folder: o.reportDir, Keep: o.keep, Capture: o.pcap, Out: out, Live: cli.IsTerminal(out),
-		Workers: o.workers, WorkersConfig: o.workersConfig,
+		Workers: o.workers, WorkersConfig: o.workersConfig, Interrupted: ctx.Done(),
 	}
 	switch {
 	case o.scale <= 0 || math.IsNaN(o.scale) || math.IsInf(o.scale, 0):
@@ -227,7 +228,7 @@ func (o *runOptions) check(ctx context.Context, target stage.Product) error {
 // runSuites runs the selected specs of the built-in suites, or only lists the specs with --list. It prints the summary
 // and the failures, writes the report, and returns an error that determines the exit status.
 func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions) error {
-	options, err := o.runnerOptions(suites, env.Stdout)
+	options, err := o.runnerOptions(ctx, suites, env.Stdout)
 	if err != nil {
 		return err
 	}
@@ -235,7 +236,9 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	if err != nil {
 		return fmt.Errorf("--implements: %w", err)
 	}
+	_, release := interrupt.Postpone(ctx) // Ginkgo would swallow a signal while it lists the specs
 	specs, err := runner.List(options)
+	release()
 	if err != nil {
 		return err
 	}
@@ -264,8 +267,10 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	return o.conclude(env, r.WithError(err), r)
 }
 
-// execute starts the live page, waits for other runs, and calls run. After an error, the page has ended.
+// execute starts the live page, waits for other runs, and calls run. After an error, the page has ended. From here on, a
+// signal ends the run with a verdict.
 func (o *runOptions) execute(ctx context.Context, env cli.Env, run func() (*report.Report, error)) (_ *report.Report, err error) {
+	interrupt.Catch()
 	err = o.ui.start(ctx, env)
 	if err != nil {
 		return nil, err

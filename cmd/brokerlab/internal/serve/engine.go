@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 )
 
@@ -82,6 +83,7 @@ func runEngine(ctx context.Context, env cli.Env, o engineOptions) error {
 	if err := o.validate(); err != nil {
 		return err
 	}
+	interrupt.Catch()
 	o.cfg.Log = newServerLogger(env, o.level, o.json)
 	o.cfg.Ready = func(bootstrap, metadata string) {
 		fmt.Fprintf(env.Stdout, "engine.bootstrap.servers=%s\n", bootstrap)

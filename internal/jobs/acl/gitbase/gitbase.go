@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 )
 
 // Base is a path as a revision has it.
@@ -40,6 +42,7 @@ type Base struct {
 	revision  revision
 	temporary string   // corresponds to the root of the repository
 	root      *os.Root // of temporary
+	remove    func() error
 }
 
 // Submodule is a submodule below the compared path.
@@ -73,11 +76,11 @@ func Open(ctx context.Context, ref, path string) (*Base, error) {
 		return nil, err
 	}
 	base := &Base{ref: ref}
-	if base.temporary, err = temporaryDirectory(); err != nil {
+	if base.temporary, base.remove, err = interrupt.MkdirTemp("brokerlab-base-"); err != nil {
 		return nil, err
 	}
-	if base.root, err = os.OpenRoot(base.temporary); err != nil {
-		return nil, errors.Join(err, os.Remove(base.temporary))
+	if err = base.openRoot(); err != nil {
+		return nil, errors.Join(err, base.remove())
 	}
 	if err = base.fill(ctx, rev, path, current); err != nil {
 		return nil, errors.Join(fmt.Errorf("read %s at %s: %w", path, ref, err), base.Close())
@@ -113,18 +116,20 @@ func (b *Base) CopyCommitted(ctx context.Context, names []string) (_ string, err
 }
 
 // Close removes the copy. It is safe to call twice.
-func (b *Base) Close() error { return errors.Join(b.root.Close(), os.RemoveAll(b.temporary)) }
+func (b *Base) Close() error { return errors.Join(b.root.Close(), b.remove()) }
 
-// temporaryDirectory returns a path without links, so that [Base.Shown] also finds it after a reader resolved it.
-func temporaryDirectory() (string, error) {
-	parent, err := absolute(os.TempDir())
+// openRoot opens the temporary directory. It gives it a path without links, so that [Base.Shown] also finds it after a
+// reader resolved it.
+func (b *Base) openRoot() error {
+	path, err := absolute(b.temporary)
 	if err != nil {
-		return "", err
+		return err
 	}
-	if parent, err = filepath.EvalSymlinks(parent); err != nil {
-		return "", err
+	if b.temporary, err = filepath.EvalSymlinks(path); err != nil {
+		return err
 	}
-	return os.MkdirTemp(parent, "brokerlab-base-")
+	b.root, err = os.OpenRoot(b.temporary)
+	return err
 }
 
 // fill copies path from the revision into b's temporary directory, and sets b's exported fields. If the revision lacks

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/rootless"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -183,11 +184,11 @@ func Check(ctx context.Context, s *Spec) error {
 		return fmt.Errorf("%s: the real applications of group %s get their addresses from eBPF, which needs root: run the command with sudo, or use models",
 			s.At, s.Name)
 	}
-	dir, err := os.MkdirTemp("", "brokerlab-app")
+	dir, remove, err := interrupt.MkdirTemp("brokerlab-app")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // a temporary directory
+	defer remove() //nolint:errcheck // a temporary directory
 	args, err := s.command(ctx, dir)
 	if err != nil {
 		return fmt.Errorf("%s: %w", s.At, err)
