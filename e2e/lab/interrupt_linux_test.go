@@ -58,6 +58,23 @@ func TestCtrlCOnAPipelineDoesNotPassAPartForTheInput(t *testing.T) {
 	}
 }
 
+// Deeply nested prefixes make a matrix take minutes to compute.
+func TestASignalEndsABusyCommand(t *testing.T) {
+	t.Parallel()
+	acls := []byte(oneACL)
+	for i := range 5_000 {
+		acls = fmt.Appendf(acls, "User:u%d,Topic,PREFIXED,%s,Read,Allow,10.0.%d.0/24\n", i%50, strings.Repeat("a", i%249+1), i%256)
+	}
+	cmd := exec.Command(harness.BinaryPath(t), "acls", "matrix", harness.WriteFile(t, t.TempDir(), "acls.csv", string(acls)))
+	hasExited := startWatched(t, cmd)
+	kit.Eventually(t, "the command shows its progress", func() bool {
+		return strings.Contains(fmt.Sprint(cmd.Stderr), "resources evaluated") || hasExited()
+	})
+	harness.Must(t, cmd.Process.Signal(syscall.SIGINT))
+	kit.Eventually(t, "the command has exited", hasExited)
+	expectEndBy(t, cmd, syscall.SIGINT)
+}
+
 func TestWithoutRootASignalEndsACommandThatWaitsForItsInput(t *testing.T) {
 	t.Parallel()
 	u := newOrdinaryUser(t)

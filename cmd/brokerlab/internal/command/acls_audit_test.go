@@ -1,17 +1,12 @@
 package command
 
 import (
-	"context"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
 
-	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
@@ -79,24 +74,5 @@ func TestACLToolsExitWithDocumentedStatusAndFitATerminal(t *testing.T) {
 				t.Errorf("acls %s prints a line of more than %d columns: %s", test.line, textfmt.HelpWidth, line)
 			}
 		}
-	}
-}
-
-// Deeply nested prefixes make a matrix take minutes to compute, so the user must be able to cancel it.
-func TestAMatrixCanBeGivenUp(t *testing.T) {
-	t.Parallel()
-	var rules strings.Builder
-	for i := range 5_000 {
-		fmt.Fprintf(&rules, `{"resourceType":"TOPIC","name":"%s","patternType":"PREFIXED","principal":"User:u%d","host":"10.0.%d.0/24","operation":"READ","permissionType":"ALLOW"}`+"\n",
-			strings.Repeat("a", i%249+1), i%50, i%256)
-	}
-	path := filepath.Join(t.TempDir(), "rules.jsonl")
-	if err := os.WriteFile(path, []byte(rules.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	if code := Run(ctx, []string{"brokerlab", "acls", "matrix", "--acls", path}, cli.Env{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard}); code == 0 {
-		t.Error("a matrix that was given up ends with 0")
 	}
 }
