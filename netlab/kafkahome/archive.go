@@ -3,7 +3,6 @@ package kafkahome
 import (
 	"archive/tar"
 	"compress/gzip"
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -69,9 +68,12 @@ func openArchive(name string) (Home, error) {
 	}
 	dest := filepath.Join(dir, unpackedDir, fmt.Sprintf("%.16x", sum.Sum(nil)))
 	if _, err = os.Lstat(dest); err != nil {
-		ctx, release := interrupt.Postpone(context.Background())
+		done, release := interrupt.Postpone()
 		defer release()
-		context.AfterFunc(ctx, func() { _ = file.Close() }) // unpack then fails, and removes its directory
+		go func() {
+			<-done
+			_ = file.Close() // after a signal, unpack then fails and removes its directory
+		}()
 		err = unpack(io.NewSectionReader(file, 0, size), dest)
 	}
 	if err != nil {

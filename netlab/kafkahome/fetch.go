@@ -111,7 +111,7 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 	if err != nil {
 		return err
 	}
-	ctx, release := interrupt.Postpone(ctx) // until Maven has exited and the directory is removed
+	ctx, release := interrupt.PostponeContext(ctx) // until Maven has exited and the directory is removed
 	defer release()
 	temp, err := createTempDir(dir)
 	if err != nil {

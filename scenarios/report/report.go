@@ -1,7 +1,6 @@
 package report
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -359,7 +358,7 @@ func Reset(folder string) error {
 			return fmt.Errorf("remove the earlier report: %w", err)
 		}
 	}
-	_, release := interrupt.Postpone(context.Background())
+	_, release := interrupt.Postpone()
 	defer release()
 	probe, err := os.CreateTemp(folder, ".probe-*")
 	if err != nil {

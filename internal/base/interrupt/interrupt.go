@@ -50,30 +50,45 @@ func Catch() {
 	go func() { cancel(errors.New((<-received).String() + " signal received")) }()
 }
 
-// Postpone keeps SIGINT, SIGTERM and SIGHUP from ending the process until release is called. Such a signal ends the returned
-// context, and release then ends the process with it. Calls may overlap: the last release does that. release is safe to
-// call twice. After [Catch], Postpone returns ctx itself.
-func Postpone(ctx context.Context) (_ context.Context, release func()) {
+// Postpone keeps SIGINT, SIGTERM and SIGHUP from ending the process until release is called. If such a signal has arrived,
+// release ends the process with it. Calls may overlap: the last release does that. done is closed by the signal, or else
+// by release, which is safe to call twice. After [Catch], signals do not close done.
+func Postpone() (done <-chan struct{}, release func()) {
 	process.mu.Lock()
 	defer process.mu.Unlock()
+	ended := make(chan struct{})
 	if process.cancel == nil || process.caught {
-		return ctx, func() {}
+		return ended, sync.OnceFunc(func() { close(ended) })
 	}
 	process.holds++
-	// SIGTERM is never reported as ignored, so the list is not empty, which would mean all signals.
-	signals := slices.DeleteFunc([]os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}, signal.Ignored)
 	received := make(chan os.Signal, 1)
-	signal.Notify(received, signals...)
-	ctx, stop := signal.NotifyContext(ctx, signals...)
 	if process.pending != 0 {
-		stop()
+		received <- process.pending
 	}
-	return ctx, sync.OnceFunc(func() {
-		stop()
+	// SIGTERM is never reported as ignored, so the list is not empty, which would mean all signals.
+	signal.Notify(received, slices.DeleteFunc([]os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}, signal.Ignored)...)
+	var first os.Signal
+	go func() {
+		first = <-received
+		close(ended)
+	}()
+	return ended, sync.OnceFunc(func() {
 		signal.Stop(received)
 		close(received)
-		endHold(<-received)
+		<-ended
+		endHold(first)
 	})
+}
+
+// PostponeContext is [Postpone] with a context that ends in place of done.
+func PostponeContext(ctx context.Context) (_ context.Context, release func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	done, release := Postpone()
+	go func() {
+		<-done
+		cancel()
+	}()
+	return ctx, release
 }
 
 // endHold ends one call of [Postpone], during which a signal was received unless that is nil.

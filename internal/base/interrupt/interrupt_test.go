@@ -49,14 +49,14 @@ func say(text string) { fmt.Fprint(os.Stdout, text) }
 func TestTheLastReleaseEndsTheProcessWithThePostponedSignal(t *testing.T) {
 	t.Parallel()
 	expectChild(t, "cleaned up", "signal: terminated", func() {
-		outer, releaseOuter := Postpone(Manage())
-		inner, releaseInner := Postpone(t.Context())
+		outer, releaseOuter := PostponeContext(Manage())
+		inner, releaseInner := PostponeContext(t.Context())
 		terminate()
 		<-outer.Done()
 		<-inner.Done()
 		releaseInner()
 		releaseInner()
-		late, releaseLate := Postpone(t.Context())
+		late, releaseLate := PostponeContext(t.Context())
 		<-late.Done()
 		releaseLate()
 		say("cleaned up")
@@ -68,7 +68,7 @@ func TestTheLastReleaseEndsTheProcessWithThePostponedSignal(t *testing.T) {
 func TestASignalEndsTheProcessAgainAfterARelease(t *testing.T) {
 	t.Parallel()
 	expectChild(t, "released", "signal: terminated", func() {
-		_, release := Postpone(Manage())
+		_, release := PostponeContext(Manage())
 		release()
 		say("released")
 		terminate()
@@ -81,7 +81,7 @@ func TestAfterCatchASignalEndsOnlyTheCommandsContext(t *testing.T) {
 	expectChild(t, "<nil>", "exit status 0", func() {
 		command := Manage()
 		Catch()
-		report, release := Postpone(t.Context())
+		report, release := PostponeContext(t.Context())
 		terminate()
 		<-command.Done()
 		say(fmt.Sprint(report.Err()))
@@ -94,7 +94,7 @@ func TestAnotherProgramKeepsItsSignals(t *testing.T) {
 	expectChild(t, "its own", "exit status 0", func() {
 		own, stop := signal.NotifyContext(t.Context(), syscall.SIGTERM)
 		defer stop()
-		_, release := Postpone(t.Context())
+		_, release := PostponeContext(t.Context())
 		terminate()
 		<-own.Done()
 		release()

@@ -1,7 +1,6 @@
 package interrupt
 
 import (
-	"context"
 	"errors"
 	"os"
 	"sync"
@@ -11,7 +10,7 @@ import (
 // MkdirTemp creates a directory in [os.TempDir], which a signal removes before it ends the process. remove is safe to
 // call twice. Files can vanish while the caller reads them, so it must call remove before it acts on what it has read.
 func MkdirTemp(pattern string) (dir string, remove func() error, err error) {
-	ctx, release := Postpone(context.Background())
+	done, release := Postpone()
 	dir, err = os.MkdirTemp("", pattern)
 	if err != nil {
 		release()
@@ -21,7 +20,10 @@ func MkdirTemp(pattern string) (dir string, remove func() error, err error) {
 		defer release()
 		return removeWhileWritten(dir)
 	})
-	context.AfterFunc(ctx, func() { _ = remove() }) // the process ends in remove, or the caller has its error
+	go func() {
+		<-done
+		_ = remove() // the process ends in remove, or the caller has its error
+	}()
 	return dir, remove, nil
 }
 

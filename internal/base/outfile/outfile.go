@@ -3,7 +3,6 @@
 package outfile
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -68,7 +67,7 @@ func WriteAll(files []File) (failed string, _ error) {
 
 // replaceAll implements [WriteAll] for regular files.
 func replaceAll(outputs []*output) (failed string, _ error) {
-	ctx, release := interrupt.Postpone(context.Background())
+	interrupted, release := interrupt.Postpone()
 	defer release()
 	defer func() {
 		for _, o := range outputs {
@@ -78,9 +77,10 @@ func replaceAll(outputs []*output) (failed string, _ error) {
 	if path, err := forEach(outputs, (*output).writeTemporary); err != nil {
 		return path, err
 	}
-	// The same Ctrl-C may have ended the writer of the command's input, so the content can be a part.
-	if ctx.Err() != nil {
-		return "", context.Cause(ctx)
+	select {
+	case <-interrupted: // the same Ctrl-C may have ended the writer of the command's input, so the content can be a part
+		return "", errors.New("interrupted")
+	default:
 	}
 	// Overwriting can still fill the disk, so it comes before the renames.
 	if path, err := forEach(outputs, (*output).overwriteIfInPlace); err != nil {

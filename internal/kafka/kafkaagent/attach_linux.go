@@ -57,7 +57,7 @@ func (p *process) attach(ctx context.Context, tool string) error {
 		return err
 	}
 
-	ctx, release := interrupt.Postpone(ctx) // until the files in the JVM's /tmp are removed
+	ctx, release := interrupt.PostponeContext(ctx) // until the files in the JVM's /tmp are removed
 	defer release()
 	name := ".brokerlab-agent-" + rand.Text() + ".jar"
 	jar := "/tmp/" + name // as the process sees it

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -92,7 +91,7 @@ func writable(path string) error {
 		}
 		return unix.Faccessat(unix.AT_FDCWD, path, unix.W_OK, unix.AT_EACCESS) // opening a pipe would end its reader
 	}
-	_, release := interrupt.Postpone(context.Background())
+	_, release := interrupt.Postpone()
 	defer release()
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {

@@ -236,7 +236,7 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	if err != nil {
 		return fmt.Errorf("--implements: %w", err)
 	}
-	_, release := interrupt.Postpone(ctx) // Ginkgo would swallow a signal while it lists the specs
+	_, release := interrupt.Postpone() // Ginkgo would swallow a signal while it lists the specs
 	specs, err := runner.List(options)
 	release()
 	if err != nil {
