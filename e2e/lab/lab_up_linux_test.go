@@ -39,6 +39,15 @@ func TestALabWhoseTopicsAreRefusedIsRemovedAndTheLimitIsNamedOnce(t *testing.T) 
 	}
 }
 
+func TestLabUpWorksAgainOnALabNearItsLimitOnPartitions(t *testing.T) {
+	t.Parallel()
+	file, _ := writeLabWithTopics(t, oneBrokerLab, 8)
+	for range 2 {
+		// This limit allows 512 partitions.
+		harness.Run(t, "", "prlimit", "--nofile=4096", harness.BinaryPath(t), "lab", "up", file).Expect(t, 0)
+	}
+}
+
 func TestKafkaGetsMoreTopicsThanOneRequestMayCreate(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	t.Parallel()
