@@ -147,31 +147,12 @@ func Waiting(ctx context.Context, o Options) ([]string, error) {
 	return names, nil
 }
 
-// checkTopic returns an error if the topic seems to belong to another application: it has records, but no reports topic
-// exists. brokerlab creates the reports topic before it writes any record.
-func (c *topicClient) checkTopic(ctx context.Context) error {
-	endOffsets, _ := c.admin.ListEndOffsets(ctx, c.Topic) // the error is ignored, because the topic may not exist yet
-	hasRecords := false
-	endOffsets.Each(func(l kadm.ListedOffset) { hasRecords = hasRecords || l.Offset > 0 })
-	if !hasRecords {
-		return nil
-	}
-	topics, err := c.admin.ListTopics(ctx, c.reportsTopic())
-	if err == nil && !topics.Has(c.reportsTopic()) {
-		return fmt.Errorf(
-			"topic %s has records and there is no topic %s, so it may belong to another application: name a new topic",
-			c.Topic, c.reportsTopic(),
-		)
-	}
-	return err
-}
-
 // createTopics creates the topic and the reports topic if they do not exist, and waits until both are in the metadata.
 // It stores the topic's ID and number of partitions. It fails if the topic seems to belong to another application.
 func (c *topicClient) createTopics(ctx context.Context) error {
 	const hourMillis = "3600000"
 	const defaultReplication = -1
-	if err := c.checkTopic(ctx); err != nil {
+	if err := c.checkTopics(ctx); err != nil {
 		return err
 	}
 	for topic, partitions := range map[string]int32{c.Topic: Partitions, c.reportsTopic(): 1} {

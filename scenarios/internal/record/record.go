@@ -1,4 +1,4 @@
-// Package record builds the record batch that test clients produce.
+// Package record builds the record batch that test clients produce, and reads a topic to show whose records it has.
 package record
 
 import (
