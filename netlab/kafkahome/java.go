@@ -47,6 +47,11 @@ func Options(getenv func(string) string) []string {
 	return options
 }
 
+// PerformanceOptions returns those of [Options] that KAFKA_JVM_PERFORMANCE_OPTS gives, or its default.
+func PerformanceOptions(getenv func(string) string) []string {
+	return strings.Fields(cmp.Or(getenv("KAFKA_JVM_PERFORMANCE_OPTS"), defaultPerformance))
+}
+
 // Java returns the command line that runs the given main class with this release's jars on the class path. It uses the
 // [Options] from this process's environment.
 func (h Home) Java(main string, args ...string) []string {

@@ -18,8 +18,12 @@ import (
 type Resources struct {
 	Heap, Memory Limit // in bytes
 	Descriptors  Limit
-	// JVMOptions are the other options that decide how much a JVM holds, such as its collector.
-	JVMOptions []string
+	// DefaultHeap is the heap that a Compose service's image has if Heap is not stated. It is zero if that is not known.
+	DefaultHeap Limit
+	// JVMOptions are the other options that decide how much a JVM holds, such as its collector. JVMOptionsErr says why
+	// they may be incomplete.
+	JVMOptions    []string
+	JVMOptionsErr error
 
 	heapPercent float64 // of Memory; 0 unless Heap follows from that
 	largestHeap int64   // that heapPercent gives; 0 for any
@@ -50,8 +54,14 @@ func ResourcesOf(c *Config) Resources {
 
 var (
 	maxHeapOption  = regexp.MustCompile(`\A(?:-Xmx|-XX:MaxHeapSize=)(.*)`)
-	capacityOption = regexp.MustCompile(`\A(-XX:\+Use(Z|Shenandoah|Parallel|Serial)GC|` +
-		`(-Xmn|-XX:(MaxDirectMemorySize|G1HeapRegionSize|NewRatio|MaxNewSize)=)\w+)\z`)
+	capacityOption = regexp.MustCompile(`\A(` + capacitySwitches + `|(` + capacitySizes + `)\w+)\z`)
+	// capacityMention also matches such an option within a command, or with a placeholder as its value.
+	capacityMention = regexp.MustCompile(capacitySwitches + "|" + capacitySizes)
+)
+
+const (
+	capacitySwitches = `-XX:\+Use(Z|Shenandoah|Parallel|Serial)GC|-XX:-UseCompressedOops`
+	capacitySizes    = `-Xmn|-XX:(MaxDirectMemorySize|G1HeapRegionSize|NewRatio|NewSize|MaxNewSize|ObjectAlignmentInBytes)=`
 )
 
 // parseLimit reads the value of a variable or a field. example is a valid value, for the error.
@@ -98,6 +108,14 @@ func containerResources(s *container.Service) Resources {
 	}
 	r.readJVMOptions(s.Variables)
 	r.checkUnreadOfService(s)
+	r.checkUnreadOption("the command of service "+s.Name, s.Command)
+	if v := s.Variables["KAFKA_JVM_PERFORMANCE_OPTS"]; strings.HasPrefix(v.Value, container.PlaceholderStart) {
+		r.JVMOptionsErr = unknownLimit(v, v.Unknown).Err
+	}
+	runsKafkasScript := apacheImage.MatchString(s.Image.Value) && !nativeImage.MatchString(s.Image.Value)
+	if runsKafkasScript && !s.Built {
+		r.DefaultHeap = Limit{Value: 1 << 30, Source: "the default of Kafka's start script"}
+	}
 	r.SetMemory(r.Memory)
 	return r
 }
@@ -131,7 +149,7 @@ func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
 			} else if !strings.HasPrefix(option, "-XX:InitialRAMPercentage=") { // the largest heap caps that one
 				unread = append(unread, container.Variable{Name: name, Value: option, File: v.File, Line: v.Line})
 			}
-			r.noteOption(option)
+			r.noteOption(place(v), option)
 		}
 	}
 	r.ipv4Only = HasIPv4OnlyOption(strings.Join(all, " "))
@@ -164,9 +182,19 @@ func heapVariable(v container.Variable, option, size string) container.Variable 
 	return v
 }
 
-func (r *Resources) noteOption(option string) {
+func (r *Resources) noteOption(where, option string) {
 	if capacityOption.MatchString(option) {
 		r.JVMOptions = append(r.JVMOptions, option)
+	} else {
+		r.checkUnreadOption(where, option)
+	}
+}
+
+// checkUnreadOption makes the JVM's options unknown if a text that is not read has one of them.
+func (r *Resources) checkUnreadOption(where, text string) {
+	if found := capacityMention.FindString(text); found != "" {
+		r.JVMOptionsErr = fmt.Errorf("%s: the JVM's option %s cannot be read, and the result depends on it: "+
+			"write it with its value among the JVM's options", where, found)
 	}
 }
 

@@ -126,6 +126,41 @@ func TestOnlyOptionsThatChangeTheCapacityOfAJVMAreKept(t *testing.T) {
 	}
 }
 
+func TestJVMOptionsThatCannotBeReadAreAnError(t *testing.T) {
+	withVariable := func(variable string) string {
+		return strings.Replace(composeWith("-Xmx1g", ""), "{KAFKA_LISTENERS", "{"+variable+", KAFKA_LISTENERS", 1)
+	}
+	const template = "template: {kafkaContainer: {env: [{name: KAFKA_OPTS, value: '-XX:+UseZGC'}]}}"
+	for text, wantErr := range map[string]bool{
+		composeWith("-Xmx1g -XX:MaxDirectMemorySize=${DIRECT}", ""):     true,
+		composeWith("-Xmx1g", "command: java -XX:+UseZGC kafka.Kafka"):  true,
+		withVariable(`KAFKA_JVM_PERFORMANCE_OPTS: "${OPTIONS}"`):        true,
+		kafkaResourceWith(template):                                     true,
+		composeWith("-Xmx1g -XX:MaxDirectMemorySize=${DIRECT:-1g}", ""): false,
+		withVariable(`KAFKA_OPTS: "-Dname=${NAME} -XX:+UseG1GC"`):       false,
+	} {
+		if err := readResources(t, text).JVMOptionsErr; (err != nil) != wantErr {
+			t.Errorf("error = %v, want one: %t, for:\n%s", err, wantErr, text)
+		}
+	}
+}
+
+func TestOnlyAnImageWithKafkasStartScriptHasADefaultHeap(t *testing.T) {
+	apache := composeWith("", "")
+	for text, want := range map[string]int64{
+		apache: 1 << 30,
+		strings.Replace(apache, "apache/kafka:4.4.0", "confluentinc/cp-kafka:7.9.0", 1): 1 << 30,
+		strings.Replace(apache, "apache/kafka", "apache/kafka-native", 1):               0,
+		strings.Replace(apache, "apache/kafka", "example/broker", 1):                    0,
+		"listeners=SSL://:9093": 0,
+		kafkaResourceWith(""):   0,
+	} {
+		if got := readResources(t, text).DefaultHeap.Value; got != want {
+			t.Errorf("default heap = %d, want %d for:\n%s", got, want, text)
+		}
+	}
+}
+
 func TestAHeapThatIsStatedInAnotherWayIsNotAssumed(t *testing.T) {
 	const environment = "KAFKA_LISTENERS=SSL://:9093\n"
 	strimzi := func(fields string) string { return kafkaResourceWith("resources: {limits: {memory: 2Gi}}\n" + fields) }

@@ -126,7 +126,7 @@ func (s *strimzi) readOtherOptions(r *Resources, jvm yaml.Node) {
 		if sign, isSwitch := map[string]string{"true": "+", "false": "-"}[value]; isSwitch {
 			option = "-XX:" + sign + flag
 		}
-		r.noteOption(option)
+		r.noteOption(s.where(flags[flag]), option)
 		r.checkUnread(s.where(flags[flag]), option)
 	}
 }
@@ -134,7 +134,9 @@ func (s *strimzi) readOtherOptions(r *Resources, jvm yaml.Node) {
 // checkTemplate checks the variables that a template gives the broker's container.
 func (s *strimzi) checkTemplate(r *Resources, template yaml.Node) {
 	for _, variable := range s.get(template, "kafkaContainer", "env").Content {
-		r.checkUnread(s.where(*variable), s.get(*variable, "name").Value+"="+s.get(*variable, "value").Value)
+		text := s.get(*variable, "name").Value + "=" + s.get(*variable, "value").Value
+		r.checkUnread(s.where(*variable), text)
+		r.checkUnreadOption(s.where(*variable), text)
 	}
 }
 

@@ -7,12 +7,16 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -74,18 +78,45 @@ func (v *Variant) buildTopology(name string) (*topology.Lab, error) {
 	if v.needsSCRAM() {
 		addSetupListener(&node)
 	}
-	if product.IsKafka() && os.Getenv("KAFKA_HEAP_OPTS") == "" {
-		node.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": "-Xms1G -Xmx1G"} // the default of kafka-server-start.sh
+	if product.IsKafka() {
+		node.Env = v.jvmVariables()
 	}
-	if product.IsKafka() && v.Heap != "" {
-		heap := strings.TrimRight(v.Heap, "iI") // Java writes 512Mi as 512M
-		node.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": topology.Text("-Xms" + heap + " -Xmx" + heap)}
+	var own unix.Rlimit
+	// A higher limit than this process may have cannot be set. A run that reaches the lower one names it.
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &own) == nil && uint64(v.Base.OpenFiles) < own.Max {
+		node.OpenFiles = v.Base.OpenFiles
 	}
 	file := &topology.File{
 		Name: name, Nodes: map[string]topology.FileNode{nodeName: node},
 		Subnets: map[string]topology.FileSubnet{"clients": {CIDR: topology.Strings{"10.1.0.0/16"}}},
 	}
 	return file.Resolve("")
+}
+
+var collectorOption = regexp.MustCompile(`\A-XX:\+Use\w+GC\z`)
+
+// jvmVariables returns the variables that give Kafka the variant's heap and JVM options.
+func (v *Variant) jvmVariables() map[string]topology.Text {
+	variables := map[string]topology.Text{}
+	if v.Heap != "" {
+		heap := strings.TrimRight(v.Heap, "iI") // Java writes 512Mi as 512M
+		variables["KAFKA_HEAP_OPTS"] = topology.Text("-Xms" + heap + " -Xmx" + heap)
+	} else if os.Getenv("KAFKA_HEAP_OPTS") == "" {
+		variables["KAFKA_HEAP_OPTS"] = "-Xms1G -Xmx1G" // the default of kafka-server-start.sh
+	}
+	if len(v.Base.JVMOptions) == 0 {
+		return variables
+	}
+	performance := kafkahome.PerformanceOptions(os.Getenv)
+	last := strings.Fields(os.Getenv("KAFKA_OPTS"))                          // these end the command line, so they win
+	if slices.ContainsFunc(v.Base.JVMOptions, collectorOption.MatchString) { // a JVM with two collectors does not start
+		performance = slices.DeleteFunc(performance, collectorOption.MatchString)
+		last = slices.DeleteFunc(last, collectorOption.MatchString)
+	}
+	// An empty value would select the default options.
+	variables["KAFKA_JVM_PERFORMANCE_OPTS"] = topology.Text(cmp.Or(strings.Join(performance, " "), "-server"))
+	variables["KAFKA_OPTS"] = topology.Text(strings.Join(append(last, v.Base.JVMOptions...), " "))
+	return variables
 }
 
 // Listeners returns the listeners that the variant's broker will have.
@@ -102,6 +133,9 @@ type Base struct {
 	Listeners []string
 	Configs   map[string]string
 	Where     func(key string) string // returns the file and line of one of Configs
+
+	JVMOptions []string // of Apache Kafka, apart from its heap; they replace those of this process's environment
+	OpenFiles  int      // the file descriptor limit; 0 for that of this process
 }
 
 // Check returns what the variant's product would warn of, and as the error what it would refuse. Each names the flag or

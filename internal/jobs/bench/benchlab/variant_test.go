@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -23,6 +24,19 @@ func TestTheHeapFlagReplacesKafkasHeapVariable(t *testing.T) {
 	}
 	if got := lab.Nodes[0].Env["KAFKA_HEAP_OPTS"]; got != "-Xms256m -Xmx256m" {
 		t.Errorf("the node has KAFKA_HEAP_OPTS=%s, want 256m", got)
+	}
+}
+
+func TestTheJVMOptionsOfAFileReplaceThoseOfTheShell(t *testing.T) {
+	t.Setenv("KAFKA_OPTS", "-XX:MaxDirectMemorySize=1g")
+	v := Variant{Base: Base{JVMOptions: []string{"-XX:+UseZGC", "-XX:MaxDirectMemorySize=24m"}}}
+	for _, shell := range []string{"", "-XX:+UseSerialGC"} {
+		t.Setenv("KAFKA_JVM_PERFORMANCE_OPTS", shell)
+		variables := v.jvmVariables()
+		line := strings.Join(kafkahome.Options(func(name string) string { return string(variables[name]) }), " ")
+		if strings.Count(line, "-XX:+Use") != 1 || !strings.HasSuffix(line, "-XX:+UseZGC -XX:MaxDirectMemorySize=24m") {
+			t.Errorf("options beside %q = %s, want one collector, and the file's options last", shell, line)
+		}
 	}
 }
 
