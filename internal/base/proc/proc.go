@@ -154,6 +154,13 @@ func (p PID) Network() (uint32, error) {
 // IsJava reports whether the process is a JVM.
 func (p PID) IsJava() bool { return p.Program() == "java" }
 
+// IsKafka reports whether a process with this command line and these open files is Apache Kafka.
+func IsKafka(command, files []string) bool {
+	isMainClass := func(word string) bool { return filepath.Base(word) == "kafka.Kafka" } // a native image has that name
+	isServerJar := func(file string) bool { return strings.HasPrefix(filepath.Base(file), "kafka_2.") }
+	return slices.ContainsFunc(command, isMainClass) || slices.ContainsFunc(files, isServerJar)
+}
+
 // Alive returns nil if the process exists, and an error otherwise.
 func (p PID) Alive() error {
 	err := unix.Kill(int(p), 0)

@@ -25,6 +25,8 @@ type Watch struct {
 	MaxHeap int64
 	// OldGeneration is the part of MaxHeap that long-lived objects may fill; 0 if that is not known for the JVM's collector.
 	OldGeneration int64
+	// OldUsed is what the old generation held when the watch began, with its garbage; 0 if that is not known.
+	OldUsed int64
 	// Options are the JVM's memory sizes and its -XX switches and numbers.
 	Options []string
 
@@ -69,6 +71,7 @@ func Open(pid int) *Watch {
 	}
 	if err == nil {
 		w.OldGeneration = min(w.MaxHeap, c.numbers[oldMax])
+		w.OldUsed = c.numbers[oldUsed]
 	}
 	return w
 }

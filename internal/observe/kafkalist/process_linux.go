@@ -6,13 +6,13 @@ import (
 	"io"
 	"os"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
+	procinfo "github.com/brokerlab/brokerlab/internal/base/proc"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
 )
@@ -52,9 +52,7 @@ func findProcess(pid int) (*process, error) {
 		return nil, failed
 	}
 	command, _ := proc.CmdLine()
-	p.Kafka = slices.Contains(command, "kafka.Kafka") || slices.ContainsFunc(p.files, func(file string) bool {
-		return strings.HasPrefix(path.Base(file), "kafka_2.")
-	})
+	p.Kafka = procinfo.IsKafka(command, p.files)
 	if !listens {
 		return nil, p.noListener()
 	}
