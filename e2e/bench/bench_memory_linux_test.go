@@ -120,14 +120,15 @@ func (k *containedKafka) measure(t *testing.T, command string) memoryResult {
 
 func (k *containedKafka) expectServing(t *testing.T) {
 	t.Helper()
-	var r memoryResult
-	harness.DecodeRun(t, &r, append(strings.Fields("bench connections --max 5 --timeout 1m"), k.connection...)...)
-	NewWithT(t).Expect(r.Verdict.Kind).To(Equal("max"), "the broker must still serve clients")
+	// No benchmark: it would find the process, and not load its full container.
+	harness.Brokerlab(t, append([]string{"features", "describe"}, k.connection...)...).Expect(t, 0, "metadata.version")
 }
 
 const (
 	kafkaCollector = "-XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 "
 	memoryBench    = "bench connections --timeout 1m "
+	// overloadingBench may ask for as many connections as fill the heap, or nearly.
+	overloadingBench = memoryBench + "--yes "
 )
 
 //nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
@@ -147,7 +148,7 @@ func TestABenchStopsShortOfTheMemoryLimitOfKafkasContainer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			k := startContainedKafka(t, c.mebibytes, c.jvm)
-			NewWithT(t).Expect(k.measure(t, memoryBench+c.flags).Verdict).To(And(
+			NewWithT(t).Expect(k.measure(t, overloadingBench+c.flags).Verdict).To(And(
 				HaveField("Kind", "target memory"),
 				HaveField("MemoryLimitBytes", c.mebibytes<<20),
 				HaveField("Connections", BeNumerically(">", 0)),
@@ -155,6 +156,24 @@ func TestABenchStopsShortOfTheMemoryLimitOfKafkasContainer(t *testing.T) {
 			k.expectServing(t)
 		})
 	}
+}
+
+//nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
+func TestAFleetStopsShortOfTheMemoryLimitOfKafkasContainer(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka")
+	k := startContainedKafka(t, 640, kafkaCollector+"-XX:MaxRAMPercentage=100")
+	address, config := k.connection[1], k.connection[3]
+	fleet := append(startFleet(t), address, "--brokers-config", config, "--connections", "10000", "--rate", "200", "--yes")
+	var run struct {
+		Up       int
+		Problems []string
+	}
+	NewWithT(t).Expect(harness.DecodeRun(t, &run, fleet...)).To(Equal(1))
+	NewWithT(t).Expect(run).To(And(
+		HaveField("Up", BeNumerically(">", 0)),
+		HaveField("Problems", ContainElement(ContainSubstring("640.0 MiB"))),
+	))
+	k.expectServing(t)
 }
 
 //nolint:paralleltest // it loads Kafka with hundreds or thousands of clients
@@ -174,7 +193,7 @@ func TestSizingMakesNoProposalRatherThanFillKafkasContainer(t *testing.T) {
 			size := k.measure(t, "limits size "+c.flags)
 			g.Expect(size.Status).To(Equal(2))
 			g.Expect(size.NoProposal).To(MatchRegexp(`%d(\.0)? MiB`, c.mebibytes))
-			g.Expect(k.measure(t, memoryBench).Verdict.Kind).To(Equal("target memory"))
+			g.Expect(k.measure(t, overloadingBench).Verdict.Kind).To(Equal("target memory"))
 			k.expectServing(t)
 		})
 	}
@@ -200,7 +219,8 @@ func TestAContainerFullOfPageCacheAndPreTouchedHeapIsMeasured(t *testing.T) {
 func TestAHeapThatFitsItsContainerMayGrowToItsMaximum(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	k := startContainedKafka(t, 640, kafkaCollector+"-XX:MaxRAMPercentage=50")
-	NewWithT(t).Expect(k.measure(t, memoryBench+"--max 2000").Verdict.Kind).To(Equal("max"))
+	harness.Brokerlab(t, append(strings.Fields(memoryBench+"--max 4000"), k.connection...)...).Expect(t, 2, "heap", "--yes")
+	NewWithT(t).Expect(k.measure(t, overloadingBench+"--max 2000").Verdict.Kind).To(Equal("max"))
 }
 
 //nolint:paralleltest // it loads Kafka with hundreds or thousands of clients

@@ -50,6 +50,9 @@ func TestABenchMeetsTheLimitsOfAFileAsItsBrokerHasThem(t *testing.T) {
 				}
 				args := strings.Fields("bench connections --steps 30 --timeout 5s --settle 0 " + c.flags)
 				args = append(args, "--target", target, "--properties", harness.WriteFile(t, t.TempDir(), "broker", c.file))
+				if target == "kafka" && c.file != strimzi {
+					args = append(args, "--heap", "1g")
+				}
 				status := harness.DecodeRun(t, &got, args...)
 				if v := got.Verdict; status != 0 || v.Limit.Key != c.key || v.Connections != c.connections {
 					t.Errorf("bench = exit %d with %+v, want %s at %d", status, v, c.key, c.connections)
@@ -69,6 +72,25 @@ func TestABenchRefusesFlagsThatConflictWithItsFile(t *testing.T) {
 	harness.Brokerlab(t, "bench", "connections", "--target", "brokerlab", "--service", "kafka").Expect(t, 2, "--properties")
 }
 
+func TestABenchKeepsToTheDescriptorsAndTheMemoryOfAFile(t *testing.T) {
+	t.Parallel()
+	bench := func(service string) (int, harness.BenchResult) {
+		var got harness.BenchResult
+		file := harness.WriteFile(t, t.TempDir(), "compose.yaml", service)
+		args := strings.Fields("bench connections --target brokerlab --steps 400 --settle 0 --timeout 1m --properties")
+		return harness.DecodeRun(t, &got, append(args, file)...), got
+	}
+	if status, got := bench(harness.LimitedComposeService); status != 0 || got.Verdict.Kind != "max" {
+		t.Errorf("bench with room = exit %d with %+v, want all clients up", status, got.Verdict)
+	}
+	if _, got := bench(strings.Replace(harness.LimitedComposeService, "1024", "300", 1)); got.Verdict.Connections >= 300 {
+		t.Errorf("verdict = %+v, want fewer connections than the file's 300 descriptors", got.Verdict)
+	}
+	if status, _ := bench(strings.Replace(harness.LimitedComposeService, "768m", "8m", 1)); status != 2 {
+		t.Errorf("bench beyond the file's memory = exit %d, want 2", status)
+	}
+}
+
 func TestAVersionThatALabCannotRunIsRefusedWithItsLine(t *testing.T) {
 	t.Parallel()
 	harness.NeedRoot(t)
@@ -86,7 +108,7 @@ func TestABenchUsesTheCipherSuitesOfAFileWithAKeyThatFits(t *testing.T) {
 	}{
 		{"brokerlab", "", handshake{rsa, "rsa-2048"}},
 		{"brokerlab", "", handshake{"TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "ecdsa-p256"}},
-		{"kafka", "--tls-key-type rsa-3072", handshake{rsa, "rsa-3072"}},
+		{"kafka", "--tls-key-type rsa-3072 --heap 1g", handshake{rsa, "rsa-3072"}},
 	} {
 		t.Run(c.target+"-"+c.want.KeyType, func(t *testing.T) {
 			t.Parallel()

@@ -49,6 +49,38 @@ func TestAStatedHeapThatCannotBeReadIsNotGuessed(t *testing.T) {
 	harness.Brokerlab(t, "limits", "size", "--properties", file).Expect(t, 2, "broker.yaml:7", "--heap")
 }
 
+func TestAHeapThatAFileDoesNotStateIsNotAssumed(t *testing.T) {
+	t.Parallel()
+	harness.NeedRoot(t)
+	file := harness.WriteFile(t, t.TempDir(), "server.properties", "listeners=SSL://:9093\n")
+	for _, command := range [][]string{{"limits", "size"}, {"bench", "connections"}} {
+		harness.BrokerlabWith(t, []string{"KAFKA_HEAP_OPTS=-Xmx4g"}, append(command, "--properties", file)...).
+			Expect(t, 2, "--heap")
+	}
+}
+
+//nolint:paralleltest // sizing measures a broker under load
+func TestAFileIsSizedWithItsOwnJVMWhateverTheShellHas(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka")
+	harness.NeedKafka(t, "4.4.0")
+	const options = `-Xmx512m -XX:MaxDirectMemorySize=24m
+      KAFKA_JVM_PERFORMANCE_OPTS: -XX:+UseParallelGC`
+	service := strings.NewReplacer("-Xms320m -Xmx320m", options, "768m", "2g").Replace(harness.LimitedComposeService)
+	var z struct {
+		LimitedBy string
+		Target    struct {
+			MaxHeapBytes int
+			JVMOptions   []string
+		}
+	}
+	status := harness.DecodeRunWith(t, []string{"KAFKA_HEAP_OPTS=-Xmx1g"}, &z, "limits", "size", "--connections", "200",
+		"--settle", "1ms", "--properties", harness.WriteFile(t, t.TempDir(), "compose.yaml", service))
+	hasFilesJVM := z.Target.MaxHeapBytes <= 512<<20 && slices.Contains(z.Target.JVMOptions, "-XX:+UseParallelGC")
+	if status != 0 || !hasFilesJVM || z.LimitedBy != "direct memory" {
+		t.Errorf("limits size = exit %d with %+v, want the file's heap, collector and direct memory", status, z)
+	}
+}
+
 //nolint:paralleltest // sizing measures a broker under load
 func TestPresentLimitsThatFitAreNotAppliedToTheLabAndGetNoConfig(t *testing.T) {
 	z := sizeFile(t, smallHeapProperties+"max.connections=10\n", "--heap", "128m")

@@ -1,6 +1,7 @@
 package connbench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,25 +9,14 @@ import (
 	"slices"
 )
 
-// ErrEviction is wrapped by the error of a run that [Options.RefuseEviction] stopped before it loaded the target.
+// ErrEviction is wrapped by the error of a run that [Options.RefuseEviction] stopped before it loaded the target. Its
+// text ends with what would let the run start.
 var ErrEviction = errors.New("the broker could disconnect other clients")
-
-// CheckEviction makes the check of [Options.RefuseEviction] for a caller that opens the connections itself. It uses o's
-// Targets, Steps and Warn.
-func CheckEviction(ctx context.Context, o *Options) error {
-	r := newRun(o)
-	for i := range o.Targets {
-		r.readLimits(ctx, &o.Targets[i])
-	}
-	if ctx.Err() != nil {
-		return ErrInterrupted
-	}
-	return r.checkEviction()
-}
 
 // evictionFacts is what the check for eviction knows about a target.
 type evictionFacts struct {
 	limits *Limits           // nil if the target's configs could not be read
+	unread error             // why they could not
 	others *otherConnections // before the run; counted only if the run could evict them
 }
 
@@ -38,17 +28,20 @@ func readEvictionFacts(ctx context.Context, t *Target, limits *Limits, limitsErr
 	if unadvertised, ok := errors.AsType[*unadvertisedError](limitsErr); ok && isCluster {
 		limits = cluster.limitsOfAny(ctx, unadvertised.brokers)
 	}
-	facts := evictionFacts{limits: limits}
+	facts := evictionFacts{limits: limits, unread: limitsErr}
 	if limits != nil && limits.Protected && limits.brokerMax > 0 {
 		facts.others = countConnectionsBeforeRun(ctx, t, limits)
 	}
 	return facts
 }
 
-// checkEviction returns an error if the run could make a broker close other clients' connections. If a broker has
-// several listeners, its inter-broker listener admits connections beyond max.connections. The broker then closes
-// connections of the other listeners until it is within that limit.
+// checkEviction returns an error if the run could make a broker close other clients' connections, or if that is not
+// known. If a broker has several listeners, its inter-broker listener admits connections beyond max.connections. The
+// broker then closes connections of the other listeners until it is within that limit.
 func (r *run) checkEviction() error {
+	if !r.options.RefuseEviction {
+		return nil
+	}
 	const risk = "If it is the inter-broker listener and " + MaxConnections +
 		" is exceeded, the broker disconnects clients of its other listeners"
 	for i := range r.options.Targets {
@@ -56,28 +49,26 @@ func (r *run) checkEviction() error {
 		facts := r.eviction[name]
 		switch limits := facts.limits; {
 		case limits == nil:
-			r.options.warn("the configs of %s could not be read. %s", name, risk)
+			return fmt.Errorf("%w: the limits of %s are not known (%w). %s. Grant DESCRIBE_CONFIGS on the cluster",
+				ErrEviction, name, cmp.Or(facts.unread, errNotRequested), risk)
 		case limits.brokerMax == 0 || len(limits.endpoints) < 2: // such a broker never evicts
 		case limits.Listener == "":
-			r.options.warn("no listener in the broker's configs matches %s. %s", name, risk)
+			return fmt.Errorf("%w: no listener in its configs matches %s. %s. Use an address that it advertises",
+				ErrEviction, name, risk)
 		case limits.Protected:
 			if why := facts.evictionReason(r.mostConnectionsTo(limits.broker.node)); why != "" {
 				return fmt.Errorf("%w: %s is its inter-broker listener %s, which admits connections beyond %s=%.0f. "+
-					"For each one beyond it, the broker closes a connection of another listener. %s",
+					"For each one beyond it, the broker closes a connection of another listener. %s. Use another listener",
 					ErrEviction, name, limits.Listener, MaxConnections, limits.brokerMax, why)
-			}
-			if facts.others == nil {
-				r.options.warn("the other clients of %s could not be counted. It is the inter-broker listener: "+
-					"if %s=%.0f is exceeded, the broker disconnects clients of its other listeners",
-					name, MaxConnections, limits.brokerMax)
 			}
 		}
 	}
 	return nil
 }
 
-// mostConnectionsTo returns the most connections that the run may hold to a broker. Several targets may be that broker,
-// including those whose configs could not be read.
+var errNotRequested = errors.New("they were not requested")
+
+// mostConnectionsTo returns the most connections that the run may hold to a broker. Several targets may be that broker.
 func (r *run) mostConnectionsTo(node int32) float64 {
 	o := r.options
 	if o.AtLimit && lowestLimit(r.result.Limits, CreationRate) != nil {
@@ -87,7 +78,7 @@ func (r *run) mostConnectionsTo(node int32) float64 {
 	perTarget := math.Ceil(float64(most) / float64(len(o.Targets)))
 	sum := 0.0
 	for name := range r.targets {
-		if limits := r.eviction[name].limits; limits == nil || limits.broker.node == node {
+		if limits := r.eviction[name].limits; limits != nil && limits.broker.node == node {
 			sum += perTarget
 		}
 	}
@@ -95,13 +86,10 @@ func (r *run) mostConnectionsTo(node int32) float64 {
 }
 
 // evictionReason says why so many more connections to the inter-broker listener can evict other clients, or returns ""
-// if they cannot. If the broker's connections are unknown, a tenth of max.connections counts as enough.
+// if they cannot.
 func (f evictionFacts) evictionReason(connections float64) string {
 	if f.others == nil {
-		if connections < f.limits.brokerMax/10 {
-			return ""
-		}
-		return "Its connections cannot be counted from here, and this run may open a tenth of that limit or more"
+		return "Its connections cannot be counted from here"
 	}
 	onListener := f.others.count(f.limits.Listener)
 	evictable := f.others.count("") - onListener

@@ -39,13 +39,9 @@ func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) (pa
 	start := time.Now()
 	before := r.progress()
 	for left := n; left > 0; {
-		room := r.room()
-		if room == 0 {
+		part := r.nextPart(left)
+		if part == 0 {
 			break
-		}
-		part := left
-		if left > room {
-			part = (room + 1) / 2 // the other half is for what else the target takes before the next reading
 		}
 		left -= part
 		parts = append(parts, part)
@@ -59,20 +55,33 @@ func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) (pa
 	return parts, nil
 }
 
+// nextPart returns how many of the clients that are left may be opened before the target is read again.
+func (r *run) nextPart(left int) int {
+	if room := r.room(); left > room {
+		return (room + 1) / 2 // the other half is for what else the target takes before the next reading
+	}
+	return left
+}
+
+// recordProgress stores the workers' report, and reports whether the target has room for them to continue.
+func (r *run) recordProgress(p fleet.Progress) bool {
+	if r.fullProcess == nil {
+		r.fullProcess = r.guard.overrun()
+	}
+	hasMemory := r.hasMemory()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.workerProgress = p
+	return r.fullProcess == nil && hasMemory
+}
+
 // addClients opens the clients of plans. It abandons connecting clients only if the target runs out of file descriptors
 // or memory, so the count at any other limit is exact. The live rate counts from start, when upBefore clients were up.
 func (r *run) addClients(ctx context.Context, plans []fleet.Plan, start time.Time, upBefore int) error {
 	r.hasClients = true
 	err := r.workers.Add(ctx, plans, func(p fleet.Progress) bool {
-		if r.fullProcess == nil {
-			r.fullProcess = r.guard.overrun()
-		}
-		hasMemory := r.hasMemory()
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.workerProgress = p
-		r.live.PerSecond = float64(max(0, p.Up-upBefore)) / time.Since(start).Seconds()
-		return r.fullProcess == nil && hasMemory
+		r.setLiveRate(float64(max(0, p.Up-upBefore)) / time.Since(start).Seconds())
+		return r.recordProgress(p)
 	})
 	if r.memoryGuard.stoppedFor() != nil && errors.Is(err, context.Canceled) {
 		return nil // the step keeps the figures of the clients that came up

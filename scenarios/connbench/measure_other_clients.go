@@ -3,11 +3,8 @@ package connbench
 import (
 	"context"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
-
-	"github.com/prometheus/procfs"
 
 	"github.com/brokerlab/brokerlab/internal/base/proc"
 	"github.com/brokerlab/brokerlab/internal/base/sockdiag"
@@ -35,10 +32,10 @@ func countConnectionsBeforeRun(ctx context.Context, t *Target, limits *Limits) *
 // countOtherSockets counts the sockets that t's process has accepted on its broker listeners, without those of the
 // run's own clients. It returns nil if they cannot be counted.
 func countOtherSockets(t *Target, limits *Limits, own []brokerClient) *otherConnections {
-	if limits == nil {
+	if limits == nil || t.PID == 0 {
 		return nil
 	}
-	sockets := readTargetSockets(t)
+	sockets := readSockets(proc.PID(t.PID))
 	listenerAt := map[uint16]string{}
 	for _, endpoint := range limits.endpoints {
 		hasPort := func(s sockdiag.Socket) bool { return int(s.Local.Port()) == endpoint.Port }
@@ -75,37 +72,6 @@ func countOtherSockets(t *Target, limits *Limits, own []brokerClient) *otherConn
 		others.byAddress[p.remote.Addr()]++
 	}
 	return others
-}
-
-// readTargetSockets returns the sockets of t's process, or none if they cannot be read. Without a PID, it looks for a
-// JVM that listens at a loopback target. Any other program there may be a tunnel or a published port, which sees only
-// some of the broker's clients.
-func readTargetSockets(t *Target) kernelsource.Accepted {
-	if t.PID != 0 {
-		return readSockets(proc.PID(t.PID))
-	}
-	if !t.Addr.Addr().IsLoopback() {
-		return kernelsource.Accepted{}
-	}
-	servesTarget := func(s sockdiag.Socket) bool {
-		onAllAddresses := s.Local.Port() == t.Addr.Port() && s.Local.Addr().IsUnspecified()
-		return s.Local == t.Addr || onAllAddresses
-	}
-	ownNetwork, _ := proc.PID(os.Getpid()).Network() // after an error, no process matches
-	processes, _ := procfs.AllProcs()                // after an error, there are none
-	for _, process := range processes {
-		p := proc.PID(process.PID)
-		if !p.IsJava() {
-			continue
-		}
-		if network, err := p.Network(); err != nil || network != ownNetwork {
-			continue
-		}
-		if sockets := readSockets(p); slices.ContainsFunc(sockets.Listeners, servesTarget) {
-			return sockets
-		}
-	}
-	return kernelsource.Accepted{}
 }
 
 // readSockets returns the sockets of a process, or none if they cannot be read.

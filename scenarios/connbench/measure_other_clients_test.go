@@ -18,7 +18,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-func TestARampIsRefusedOnlyIfItCanEvictOtherClients(t *testing.T) {
+func TestARampIsRefusedOnlyIfItMayEvictOtherClients(t *testing.T) {
 	const two = "INTERNAL://:1,CLIENTS://:2"
 	for name, c := range map[string]struct {
 		listeners, target, configs string
@@ -30,19 +30,18 @@ func TestARampIsRefusedOnlyIfItCanEvictOtherClients(t *testing.T) {
 		"up to the limit":         {two, "INTERNAL", "max.connections=700", map[string]int{"CLIENTS": 100}, 600, ""},
 		"with other brokers":      {two, "INTERNAL", "max.connections=700", map[string]int{"CLIENTS": 100, "INTERNAL": 1}, 600, "refused"},
 		"no other clients":        {two, "INTERNAL", "max.connections=700", map[string]int{"INTERNAL": 3}, 1000, ""},
-		"clients not counted":     {two, "INTERNAL", "max.connections=700", nil, 69, "warned"},
-		"not counted, a tenth":    {two, "INTERNAL", "max.connections=700", nil, 70, "refused"},
+		"clients not counted":     {two, "INTERNAL", "max.connections=700", nil, 1, "refused"},
 		"no limit":                {two, "INTERNAL", "max.connections=2147483647", nil, 1000, ""},
 		"another listener":        {two, "CLIENTS", "max.connections=700", nil, 1000, ""},
 		"the only listener":       {"INTERNAL://:1", "INTERNAL", "max.connections=700", nil, 1000, ""},
 		"a lower listener limit":  {two, "INTERNAL", "max.connections=700 listener.name.internal.max.connections=600", map[string]int{"CLIENTS": 100}, 1000, ""},
-		"an unidentified target":  {two, "", "max.connections=700", nil, 1000, "warned"},
-		"configs that are hidden": {two, "INTERNAL", "", nil, 1000, "warned"},
+		"an unidentified target":  {two, "", "max.connections=700", nil, 1000, "refused"},
+		"configs that are hidden": {two, "INTERNAL", "", nil, 1000, "refused"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := ""
 			var facts evictionFacts
-			r := newRun(&Options{Targets: []Target{{Name: "b"}}, Steps: []int{c.steps}, Warn: func(string) { got = "warned" }})
+			r := newRun(&Options{Targets: []Target{{Name: "b"}}, Steps: []int{c.steps}, RefuseEviction: true})
 			if c.configs != "" {
 				facts.limits = configsOf(c.configs+" inter.broker.listener.name=INTERNAL listeners="+c.listeners).limits(c.target, false)
 			}
@@ -97,7 +96,7 @@ func TestOtherSocketsAreCountedOnlyIfTheRunsOwnAreRecognised(t *testing.T) {
 	}
 	target.PID = 0
 	if countOtherSockets(target, limits, nil) != nil {
-		t.Error("countOtherSockets() counted a program that may be a tunnel")
+		t.Error("countOtherSockets() counted without a process")
 	}
 }
 
@@ -167,8 +166,7 @@ func TestOneSourcePortCountsOnEachListener(t *testing.T) {
 func TestARampIsRefusedAtAnAddressThatNoBrokerAdvertises(t *testing.T) {
 	addr := netip.MustParseAddrPort("127.0.0.1:9092")
 	c := &Cluster{Name: "alias:9092", Addr: addr, Timeout: time.Minute, measured: secondOfTwo{}}
-	// The PID keeps the check from looking for a JVM.
-	r := newRun(&Options{Targets: []Target{{Name: c.Name, Addr: addr, Control: c, PID: os.Getpid()}}, Steps: []int{1000}})
+	r := newRun(&Options{Targets: []Target{{Name: c.Name, Addr: addr, Control: c}}, Steps: []int{1000}, RefuseEviction: true})
 	r.readLimits(t.Context(), &r.options.Targets[0])
 	if err := r.checkEviction(); !errors.Is(err, ErrEviction) {
 		t.Errorf("checkEviction() = %v, want ErrEviction", err)

@@ -36,6 +36,7 @@ func (r *run) prepare(ctx context.Context) error {
 		err := r.testConnection(ctx, t)
 		if err == nil {
 			r.readLimits(ctx, t)
+			err = r.checkRecordsTopic(ctx, t)
 		}
 		if ctx.Err() != nil {
 			return ErrInterrupted
@@ -47,10 +48,8 @@ func (r *run) prepare(ctx context.Context) error {
 			cluster.switchTo(ctx, measuredConnection{r, t.Name})
 		}
 	}
-	if r.options.RefuseEviction {
-		if err := r.checkEviction(); err != nil {
-			return err
-		}
+	if err := r.checkEviction(); err != nil {
+		return err
 	}
 	if r.options.Workers != nil {
 		return r.gatherWorkers(ctx)

@@ -56,7 +56,8 @@ type Options struct {
 	Password  string
 	// Sources are the addresses that the clients connect from, in turn. Without any, the kernel chooses the address.
 	Sources []fleet.SourceSpec
-	// Clients is the behaviour of connected clients. The extra clients of AtLimit are always idle.
+	// Clients is the behaviour of connected clients. The extra clients of AtLimit are always idle. If producers could
+	// write among other records, a run returns [ErrForeignTopic].
 	Clients Clients
 
 	// Steps are the connection counts to reach, in increasing order.
@@ -82,9 +83,9 @@ type Options struct {
 	// Collect runs a full garbage collection in a JVM before its memory is read, with jattach or jcmd.
 	Collect bool
 	// RefuseEviction makes a run return [ErrEviction] instead of loading a broker that could disconnect other clients
-	// to admit the run's.
+	// to admit the run's, or of which that is not known.
 	RefuseEviction bool
-	// Warn, unless nil, is called before the first step if RefuseEviction cannot check a target, or if some of Workers
+	// Warn, unless nil, is called before the first step if a target's memory limit is not known, or if some of Workers
 	// are not used.
 	Warn func(string)
 

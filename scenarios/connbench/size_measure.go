@@ -138,16 +138,14 @@ func (m *sizeMeter) readBase(ctx context.Context) error {
 	if m.isJava {
 		m.evidence.JVM.IdleHeap = *base.Heap
 	}
-	m.readDescriptors()
-	return nil
+	return m.readDescriptors()
 }
 
-func (m *sizeMeter) readDescriptors() {
+func (m *sizeMeter) readDescriptors() error {
 	m.evidence.DescriptorLimit = m.options.Descriptors
 	open, limit, err := m.pid.Files()
 	if err != nil {
-		m.noteUnknown("the target's file descriptor limit: %v", err)
-		return
+		return noProposal("the broker's file descriptors may bound it: %v. Run this as root or as the broker's user", err)
 	}
 	m.evidence.IdleDescriptors = open
 	m.descriptorRoom = new(limit - open - sizing.SpareDescriptors(limit))
@@ -155,6 +153,7 @@ func (m *sizeMeter) readDescriptors() {
 	if ownLimitCounts && limit != proc.Unlimited {
 		m.evidence.DescriptorLimit = limit
 	}
+	return nil
 }
 
 func (m *sizeMeter) measureKinds(ctx context.Context) error {

@@ -43,6 +43,8 @@ type benchOptions struct {
 	report         string
 	compare        []string
 	numbers        bool
+
+	cutShort *connbench.Result // the run that an interrupt ended, if any
 }
 
 func newBenchConnections(env cli.Env) *cobra.Command {
@@ -56,15 +58,16 @@ TLS and the first response, and CPU time and memory per connection. End with a v
 Choose one target:
 
 - --bootstrap-server: any Kafka brokers. Connections go to these addresses in turn, not to other brokers of the cluster.
---command-config sets TLS and SASL. --pid names the broker's process, for CPU time, memory and its limits. Without it,
-nothing stops the run before the broker exits: see docs/safety.md. A target that is not on
-loopback needs --yes or a confirmation. A run that could make a broker disconnect its other clients needs --allow-eviction.
+--command-config sets TLS and SASL. On loopback the run finds the broker's process, for CPU time, memory and its limits;
+--pid names it elsewhere. A target needs --yes or a confirmation if it is not on loopback, its process is not found, or its
+heap may be too small: see docs/safety.md. A run that could make a broker disconnect its other clients, or that cannot
+tell, needs --allow-eviction.
 - --lab: a broker of a running lab. --node may also name a load balancer (an exec node) that brokers advertise; memory, CPU
 time and limits are then those of the brokers behind it.
 - --target: brokerlab or Apache Kafka in a temporary lab. Kafka is a release of "brokerlab kafka fetch", kafka:DIR or
 kafka:FILE.tgz. Its heap is that of --heap, or else of KAFKA_HEAP_OPTS, or else 1 GB.
 - --properties: a temporary lab with the listeners, tuning, connection limits and heap of your broker's configuration. It runs
-Apache Kafka, unless --target is given. No host or path of the file is used.
+Apache Kafka, unless --target is given. No host or path of the file is used. A file that states no heap needs --heap.
 
 Several targets, several heaps and the values of a repeated key of --set are measured one after another and compared. Other keys
 apply to every run. --save run.json writes a file for each run, such as run-kafka-4.4.0.json. --assert and --baseline check
@@ -72,7 +75,7 @@ each run.
 
 The steps are the powers of ten up to --max, unless --steps is given. The run ends at the last step, at the first client that
 fails, or when the p99 of first responses exceeds --max-latency. At most of Kafka's limits a connection waits instead of
-failing, so a client with no response within --timeout counts as failed. With --pid, --lab or --target, the run also stops
+failing, so a client with no response within --timeout counts as failed. If it has the broker's process, the run also stops
 short of the broker's file descriptor limit, at which Apache Kafka exits, and of its container's memory limit.
 
 The verdict names the limit that was reached, from the target's configs and the clients' counts. A creation rate is also named
@@ -82,7 +85,8 @@ does not settle the cause, the verdict is "undetermined" and lists the candidate
 Clients are idle, apart from a request after half of connections.max.idle.ms. With --behaviour each sends a request every
 --every, as in "brokerlab fleet run". A step then lasts until every client has had a response. An error, a dropped connection
 or a request that times out ends the run, and fails --assert and --baseline. A temporary lab creates
---records-topic, and needs no name for it. On any other broker the topic must exist.
+--records-topic, and needs no name for it. On any other broker the topic must exist, and be empty or have only the
+records of earlier runs.
 
 --workers opens the connections from all "brokerlab fleet worker" processes that are waiting on a topic, an equal part each.
 The run starts when --min-workers have joined, or fails after --wait. A worker that is lost, overloaded or cannot reach the target becomes the verdict, and no check passes. See docs/scale.md.
@@ -98,25 +102,28 @@ Every other figure of --tolerance, such as response.p99 or broker.cpu, stands fo
 are lower bounds, except with --target brokerlab; for Java, assert bytes.heap with --gc. docs/benchmark-reference.md has
 the rules.
 
-Permissions: none to connect, DESCRIBE_CONFIGS on the cluster to read the limits, DESCRIBE on the cluster to list connections.
+An interrupted run replaces no file of --save or --report. It writes run-interrupted.json beside an existing run.json.
 
-Exit status: 0 the run reached a verdict; 1 it could not start, lost a worker or was interrupted; 2 it needs --yes or --allow-eviction.
+Permissions: DESCRIBE_CONFIGS on the cluster to read the limits, DESCRIBE on the cluster to list connections, and for
+producers WRITE and READ on --records-topic.
+
+Exit status: 0 the run reached a verdict; 1 it could not start, lost a worker or was interrupted; 2 it was refused, as without --yes.
 With --assert or --baseline: 0 all checks
 passed; 1 a check failed; 2 none failed, but one was not measured or the benchmark did not complete.`,
 		Example: `  # Start a broker in a temporary lab, and find its limit
   brokerlab bench connections --target brokerlab --set max.connections=500 --timeout 3s
   brokerlab bench connections --target kafka --set max.connections=200 --at-limit
-  brokerlab bench connections --properties server.properties --max 1000
+  brokerlab bench connections --properties server.properties --heap 1g --max 1000
   brokerlab bench connections --target brokerlab --target kafka --listener SSL --max 1000 \
       --gc --report run.html
   # Check the result, as in CI
   brokerlab bench connections --target brokerlab --listener SSL --max 1000 \
       --assert 'connected=1000' --assert 'admission.p99<10s' --save after.json
   brokerlab bench connections --compare after.json --baseline before.json --tolerance 25%
-  # Load a test broker that is running; --pid stops the run before the broker would exit
+  # Load a test broker that is running; the run stops before the broker would exit
   sudo brokerlab bench connections --lab quickstart --listener SSL --max 2000
   brokerlab bench connections --bootstrap-server localhost:9093 --command-config client.properties \
-      --pid $(pgrep -f server.properties) --steps 100,1000,5000`,
+      --steps 100,1000,5000`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runBenchConnections(c.Context(), env, &o) },
 	}
@@ -139,7 +146,7 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 	f.DurationVar(&o.settle, "settle", 3*time.Second, "read idle memory once it has not fallen for this `time`; 0: do not wait")
 	f.BoolVar(&o.atLimit, "at-limit", false, "at the limit, also measure admission time, request latency and rate accuracy")
 	f.BoolVar(&o.collect, "gc", false, "run a full garbage collection in a Java target before reading memory (pauses it; needs jattach or jcmd)")
-	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not in a lab or on loopback")
+	f.BoolVar(&o.yes, "yes", false, yesHelp)
 	f.StringVar(&o.save, "save", "", "write the run as JSON to `FILE`, for --compare and --baseline")
 	f.StringVar(&o.report, "report", "", "write a report with plots "+reportPathHelp)
 	f.StringArrayVar(&o.compare, "compare", nil, "compare with the run saved in `FILE`; may be repeated")
@@ -190,7 +197,7 @@ func runBenchConnections(ctx context.Context, env cli.Env, o *benchOptions) erro
 	}
 	if o.gating() {
 		o.options.IdleClients = o.measuring() && !o.active()
-		return o.runGated(env, run)
+		return o.runGated(ctx, env, run)
 	}
 	if err := o.checkGateFlags(); err != nil {
 		return err
@@ -221,7 +228,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 		if len(others) == 0 {
 			return cli.Usage("no target: give --bootstrap-server, --lab, --target or --properties, or saved runs with --compare")
 		}
-		return o.finish(env, others, nil, nil)
+		return o.finish(ctx, env, others, nil, nil)
 	}
 	steps, err := o.connectionSteps()
 	if err != nil {
@@ -235,7 +242,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 		return err
 	}
 	o.produceTopic = o.producedTopic()
-	options, release, err := o.open(ctx, env, slices.Max(steps), o.yes)
+	options, release, err := o.open(ctx, env, max(slices.Max(steps), o.warmUp), o.yes)
 	if err != nil {
 		return err
 	}
@@ -246,15 +253,22 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	}
 	p := cli.NewProgress(env.Stderr)
 	options.Watch = func(l connbench.Live) { p.Set(progressText(&l)) }
-	result, err := connbench.Run(ctx, options)
+	result, err := o.measure(ctx, options)
 	p.Stop()
 	if result == nil {
 		return o.notStarted(err)
 	}
-	if err == nil && result.Verdict.Kind == connbench.EndInterrupted {
-		err = cli.Failed(nil)
+	return o.finish(ctx, env, []connbench.Named{{Name: result.Name(), Result: result}}, others, err)
+}
+
+// measure runs the benchmark once. An interrupt is an error, also after the last step.
+func (o *benchOptions) measure(ctx context.Context, options *connbench.Options) (*connbench.Result, error) {
+	result, err := connbench.Run(ctx, options)
+	if result != nil && ctx.Err() != nil {
+		o.cutShort = result
+		err = cmp.Or(err, cli.Failed(nil))
 	}
-	return o.finish(env, []connbench.Named{{Name: result.Name(), Result: result}}, others, err)
+	return result, err
 }
 
 // applyLoadFlags copies the flags that describe the load into options. A negative warm-up count selects the default: a

@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -55,7 +56,7 @@ func (o *benchGate) checkGateFlags() error {
 }
 
 // runGated calls run, writes JUnit and the page however that ends, and ends the command with the gate's verdict.
-func (o *benchOptions) runGated(env cli.Env, run func() error) error {
+func (o *benchOptions) runGated(ctx context.Context, env cli.Env, run func() error) error {
 	// Written first, so that a bad path is found at once and a run that is killed leaves no earlier result behind.
 	pending := &benchgate.Report{}
 	pending.Abort(errors.New("it is still running, or was killed"))
@@ -75,7 +76,7 @@ func (o *benchOptions) runGated(env cli.Env, run func() error) error {
 	if o.checked == nil { // no run got as far as its checks
 		o.checked = &benchgate.Report{}
 		o.abortGate(err)
-		err = errors.Join(err, o.writeReport(nil))
+		err = errors.Join(err, o.writeReport(ctx, env, nil))
 	}
 	o.abortGate(err)
 	return cli.Conclude(env, o.checked.WithError(o.writeJUnit(o.checked)))

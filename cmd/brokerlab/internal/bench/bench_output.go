@@ -4,6 +4,7 @@ package bench
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -110,7 +111,7 @@ func runFilePath(path, run string) string {
 
 // finish checks runs, writes the files that were asked for and prints the result. runs were measured or, without a target, read.
 // others are only shown beside them. failure is why the benchmark ended early, or nil; it is part of the error.
-func (o *benchOptions) finish(env cli.Env, runs, others []connbench.Named, failure error) error {
+func (o *benchOptions) finish(ctx context.Context, env cli.Env, runs, others []connbench.Named, failure error) error {
 	if len(runs) == 0 {
 		return failure
 	}
@@ -123,9 +124,9 @@ func (o *benchOptions) finish(env cli.Env, runs, others []connbench.Named, failu
 		failure = explained(failure)
 	}
 	// Each output has the errors of those before it.
-	failure = errors.Join(failure, o.saveRuns(runs))
+	failure = errors.Join(failure, o.saveRuns(env, runs))
 	o.abortGate(failure)
-	reported := o.writeReport(all)
+	reported := o.writeReport(ctx, env, all)
 	failure = errors.Join(failure, reported)
 	o.abortGate(failure)
 	if o.format == cli.FormatJSON {
@@ -144,7 +145,7 @@ func (o *benchOptions) finish(env cli.Env, runs, others []connbench.Named, failu
 	return errors.Join(failure, printed, err)
 }
 
-func (o *benchOptions) saveRuns(runs []connbench.Named) error {
+func (o *benchOptions) saveRuns(env cli.Env, runs []connbench.Named) error {
 	if o.save == "" || !o.measuring() {
 		return nil
 	}
@@ -153,6 +154,9 @@ func (o *benchOptions) saveRuns(runs []connbench.Named) error {
 		path := o.save
 		if o.plansSeveralRuns() {
 			path = runFilePath(o.save, r.Name)
+		}
+		if r.Result == o.cutShort {
+			path = partialPath(env, path)
 		}
 		var text bytes.Buffer
 		err := cli.PrintJSON(&text, r.Result)
@@ -164,9 +168,12 @@ func (o *benchOptions) saveRuns(runs []connbench.Named) error {
 	return errors.Join(errs...)
 }
 
-func (o *benchOptions) writeReport(all []connbench.Named) error {
+func (o *benchOptions) writeReport(ctx context.Context, env cli.Env, all []connbench.Named) error {
 	if o.report == "" {
 		return nil
+	}
+	if ctx.Err() != nil {
+		o.report = partialPath(env, o.report)
 	}
 	page := &report.Page{Title: "Connections"}
 	if len(all) > 0 {

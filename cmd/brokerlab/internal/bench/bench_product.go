@@ -201,7 +201,7 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 		var result *connbench.Result
 		err := o.inLab(ctx, env, v, i, func(_ *benchlab.Temporary, options *connbench.Options) (err error) {
 			if err = o.applyLoadFlags(ctx, options); err == nil {
-				result, err = connbench.Run(ctx, options)
+				result, err = o.measure(ctx, options)
 			}
 			return err
 		})
@@ -209,12 +209,12 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 			result.Unknown = append(result.Unknown, o.notCopied...)
 			runs = append(runs, connbench.Named{Name: v.Name, Result: result})
 		}
-		if err != nil {
-			return o.finish(env, runs, others, err)
+		if err == nil {
+			err = o.checkFileMemory(result)
 		}
-		if result.Verdict.Kind == connbench.EndInterrupted {
-			return o.finish(env, runs, others, cli.Failed(nil))
+		if err != nil {
+			return o.finish(ctx, env, runs, others, err)
 		}
 	}
-	return o.finish(env, runs, others, nil)
+	return o.finish(ctx, env, runs, others, nil)
 }

@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/labcopy"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
+	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
 // loadProperties makes the broker of --properties, with its connection limits, the base of the brokers to start.
@@ -41,24 +43,43 @@ func (o *benchOptions) loadProperties(env cli.Env) error {
 	if err := o.useCopy(config, broker); err != nil {
 		return err
 	}
-	resources := serverconfig.ResourcesOf(config)
-	if err := o.useFileJVM(&o.benchProducts, resources); err != nil {
+	if err := o.useFileLimits(serverconfig.ResourcesOf(config)); err != nil {
 		return cli.NotRun(err)
 	}
-	printWarnings(env, o.warnings)
-	o.noteNotCopied(broker, resources)
+	o.noteNotCopied(broker)
+	return nil
+}
+
+// useFileLimits gives the lab's broker the file's JVM and file descriptor limit, and keeps the file's memory limit.
+func (o *benchOptions) useFileLimits(r serverconfig.Resources) error {
+	err := errors.Join(
+		o.useFileJVM(&o.benchProducts, r),
+		o.useFileLimit(statedMemory, r.Memory, placeholderRemedy),
+		o.useFileLimit(statedDescriptors, r.Descriptors, placeholderRemedy),
+	)
+	o.base.OpenFiles = int(r.Descriptors.Value)
+	return err
+}
+
+// checkFileMemory returns an error if the lab's broker, which has no memory limit, has exceeded that of the file.
+func (o *benchOptions) checkFileMemory(result *connbench.Result) error {
+	limit := o.statedLimit(statedMemory)
+	if limit.Value == 0 {
+		return nil
+	}
+	for _, s := range result.Samples {
+		if s.Resident > limit.Value {
+			return cli.NotRun(fmt.Errorf("the result does not hold for %s: at %d connections the broker used %s, "+
+				"more than its %s. Raise that limit, or lower the heap or --max",
+				o.properties, s.Connections, connbench.FormatSize(float64(s.Resident)), limit))
+		}
+	}
 	return nil
 }
 
 // noteNotCopied says in one entry how the lab's broker differs from the file's.
-func (o *benchOptions) noteNotCopied(broker *labcopy.Broker, resources serverconfig.Resources) {
+func (o *benchOptions) noteNotCopied(broker *labcopy.Broker) {
 	leftOut := broker.LeftOutSubjects()
-	if resources.Memory != (serverconfig.Limit{}) {
-		leftOut = append(leftOut, "the memory limit")
-	}
-	if resources.Descriptors != (serverconfig.Limit{}) {
-		leftOut = append(leftOut, "the file descriptor limit, which may admit fewer connections")
-	}
 	differences := broker.Notes
 	if len(leftOut) > 0 {
 		differences = append(differences, "it leaves out or replaces "+strings.Join(leftOut, ", "))

@@ -3,7 +3,6 @@
 package bench
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"net/netip"
 	"os/exec"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,8 +18,6 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/software"
-	"github.com/brokerlab/brokerlab/internal/base/textfmt"
-	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
@@ -38,6 +34,7 @@ type benchTarget struct {
 	node         string
 	listener     string
 	preferTLS    bool // without --listener, the first TLS listener is used
+	sizing       bool // see [runningServers]
 	user         string
 	subnets      []string
 	tls          benchTLS
@@ -49,7 +46,7 @@ func (o *benchTarget) addFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&o.Servers, "bootstrap-server", "", "`host:port` of the brokers to load, separated by commas; IPv6 in brackets")
 	f.StringVar(&o.Config, "command-config", "", "client.properties `file` with the TLS and SASL settings")
-	f.IntSliceVar(&o.pids, "pid", nil, "`PID` of the broker on this machine, for its memory, CPU time and limits; one, or one per server")
+	f.IntSliceVar(&o.pids, "pid", nil, "`PID` of the broker on this machine, for its memory, CPU time and limits; one, or one per server (default: found on loopback)")
 	f.StringSliceVar(&o.sources, "source", nil, "local addresses or CIDR `ranges` to connect from (default: a lab's subnets, or 127.1.0.0/24 for IPv4 loopback)")
 	f.StringVar(&o.lab, "lab", "", "connect to a node of this running `lab` (name or file) instead of --bootstrap-server")
 	f.StringVar(&o.node, "node", "", "the lab's `node` to connect to: a broker, or an exec node that is a load balancer (default: the only broker)")
@@ -63,7 +60,7 @@ func (o *benchTarget) addFlags(c *cobra.Command) {
 func (o *benchTarget) given() bool { return o.Servers != "" || o.lab != "" }
 
 // open locates the target and returns the benchmark options for up to maxConnections connections to it. If confirmed is
-// set (--yes), the user is not asked to confirm a remote target. After a successful call, the caller must call release.
+// set (--yes), the user is not asked to confirm an unguarded target. After a successful call, the caller must call release.
 func (o *benchTarget) open(ctx context.Context, env cli.Env, maxConnections int, confirmed bool) (_ *connbench.Options, release func(), _ error) {
 	t := &loadTarget{options: &connbench.Options{Worker: workerCommand(env)}}
 	var err error
@@ -95,10 +92,10 @@ func interrupted(ctx context.Context, err error) error {
 
 // notStarted makes a usage error of err if it says that --pid is not the target's process, or that a flag must allow the run.
 func (o *benchTarget) notStarted(err error) error {
-	if len(o.pids) > 0 && errors.Is(err, connbench.ErrWrongProcess) {
+	if o.Servers != "" && errors.Is(err, connbench.ErrWrongProcess) {
 		return cli.Usage("--pid: " + err.Error())
 	}
-	return o.eviction.explain(err)
+	return explainRefusal(err)
 }
 
 // loadTarget holds the benchmark options for a target, and the resources that were opened to reach it.
@@ -131,7 +128,7 @@ func workerCommand(env cli.Env) func(context.Context) *exec.Cmd {
 }
 
 // openServers adds the brokers of --bootstrap-server to t, and sets the addresses that the clients connect from. It
-// first validates the flags and, unless confirmed is set, asks the user to confirm brokers that are not on loopback.
+// first validates the flags and, unless confirmed is set, asks the user to confirm brokers that cannot be guarded.
 func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *loadTarget, maxConnections int, confirmed bool) error {
 	labFlagsUsed := map[string]bool{
 		"--node":     o.node != "",
@@ -148,73 +145,22 @@ func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *loadTarge
 	if err != nil {
 		return err
 	}
-	if len(o.pids) > 1 && len(o.pids) != len(servers) {
-		return cli.Usage(fmt.Sprintf("--pid: %d processes for %s: give one, or one per server", len(o.pids), textfmt.Plural(len(servers), "server")))
+	running := &runningServers{
+		names: servers, pids: o.pids, confirmed: confirmed, sizing: o.sizing,
+		connections: maxConnections, tls: config.Security.TLS != nil, topic: o.produceTopic,
 	}
-	if err := confirmRemoteTarget(ctx, env, servers, loadText(maxConnections, o.produceTopic), confirmed); err != nil {
+	targets, err := running.locate(ctx, env)
+	if err != nil {
 		return err
 	}
 	o.eviction.apply(env, t.options)
-	var d net.Dialer
-	t.dial = d.DialContext
-	for i, name := range servers {
-		addr, err := connbench.Resolve(ctx, name)
-		if err != nil {
-			return fmt.Errorf("connect to %s: %w", name, err)
-		}
-		pid := 0
-		if len(o.pids) > 0 {
-			pid = o.pids[min(i, len(o.pids)-1)] // a single PID applies to all servers
-			if listens, err := kernelsource.HoldsListener(pid); err == nil && !listens {
-				return cli.Usage(fmt.Sprintf("--pid %d: that process listens on no TCP port; name the broker itself, not its start script or wrapper", pid))
-			}
-		}
-		if err := t.addServer(ctx, config, connbench.Target{Name: name, Addr: addr, PID: pid}, name); err != nil {
+	t.dial = new(net.Dialer).DialContext
+	for _, server := range targets {
+		if err := t.addServer(ctx, config, server, server.Name); err != nil {
 			return err
 		}
 	}
 	return o.setSources(t)
-}
-
-// loadText says what a target gets. topic is "" unless the clients produce.
-func loadText(connections int, topic string) string {
-	text := fmt.Sprintf("up to %d connections", connections)
-	if topic != "" {
-		text += fmt.Sprintf(", which write records to the topic %q", topic)
-	}
-	return text
-}
-
-// confirmRemoteTarget asks the user to confirm the load test if any of the servers has an address that is not on
-// loopback. It returns nil if all are on loopback, if confirmed is set, or if the user agrees. Without a terminal it
-// fails instead of prompting.
-func confirmRemoteTarget(ctx context.Context, env cli.Env, servers []string, loadDescription string, confirmed bool) error {
-	var remote []string
-	for _, name := range servers {
-		addrs, err := connbench.Addresses(ctx, name)
-		if err != nil {
-			return fmt.Errorf("resolve %s: %w", name, err)
-		}
-		isRemote := func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }
-		if slices.ContainsFunc(addrs, isRemote) {
-			remote = append(remote, fmt.Sprintf("%s (%s)", name, textfmt.Join(addrs)))
-		}
-	}
-	if len(remote) == 0 || confirmed {
-		return nil
-	}
-	warning := fmt.Sprintf("%s is not in a lab or on loopback, and would get %s", strings.Join(remote, ", "), loadDescription)
-	if !cli.IsTerminal(env.Stderr) {
-		return cli.NotRun(errors.New(warning + ": give --yes to confirm"))
-	}
-	if _, err := fmt.Fprintf(env.Stderr, "%s. Continue? [y/N] ", warning); err != nil {
-		return err
-	}
-	answer, err := bufio.NewReader(env.Stdin).ReadString('\n')
-	if err == nil && strings.EqualFold(strings.TrimSpace(answer), "y") {
-		return nil
-	}
-	return errors.New("not started")
 }
 
 // setSources sets the local addresses that the clients connect from: those of --source, or else 127.1.0.0/24 if all

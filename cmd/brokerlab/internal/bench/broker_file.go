@@ -23,7 +23,6 @@ type brokerFile struct {
 
 	notCopied []string // what the lab does not take from the file
 	stated    []statedLimit
-	warnings  []string
 }
 
 // addFileFlags adds the flags. verb says what the command does with the broker.
@@ -46,14 +45,10 @@ func (o *brokerFile) readFile(env cli.Env, target *benchTarget) (*serverconfig.C
 	if err != nil {
 		return nil, cli.NotRun(err)
 	}
-	printWarnings(env, config.Warnings)
-	return config, nil
-}
-
-func printWarnings(env cli.Env, warnings []string) {
-	for _, w := range warnings {
+	for _, w := range config.Warnings {
 		fmt.Fprintln(env.Stderr, "brokerlab: warning: "+textfmt.Printable(w))
 	}
+	return config, nil
 }
 
 // useCopy makes the copy of a configuration the base of the brokers to start. Without --target, that is Apache Kafka.

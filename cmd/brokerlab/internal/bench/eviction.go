@@ -3,7 +3,6 @@
 package bench
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -18,7 +17,7 @@ type evictionGuard struct{ allow bool }
 
 func (g *evictionGuard) addFlags(c *cobra.Command) {
 	c.Flags().BoolVar(&g.allow, "allow-eviction", false,
-		"load the inter-broker listener even if the broker may then disconnect other clients to stay within max.connections; --yes does not imply it")
+		"load a broker that may then disconnect other clients to stay within max.connections, or whose configs cannot be read; --yes does not imply it")
 }
 
 func (g *evictionGuard) apply(env cli.Env, o *connbench.Options) {
@@ -30,12 +29,4 @@ func (g *evictionGuard) apply(env cli.Env, o *connbench.Options) {
 
 		fmt.Fprintln(env.Stderr, textfmt.Fold("brokerlab: warning: "+textfmt.Printable(text), textfmt.TableWidth))
 	}
-}
-
-// explain adds the remedies to a refusal, and returns other errors as they are.
-func (*evictionGuard) explain(err error) error {
-	if !errors.Is(err, connbench.ErrEviction) {
-		return err
-	}
-	return cli.NotRun(fmt.Errorf("not started: %w. Use another listener, or give --allow-eviction", err))
 }

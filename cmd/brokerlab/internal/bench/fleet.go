@@ -22,8 +22,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
 
-// fleetExample starts the broker that it loads, because fleet run cannot guard one. Its port is an unusual one,
-// so that no real Kafka gets the load.
+// fleetExample starts the broker that it loads. Its port is an unusual one, so that no real Kafka gets the load.
 const fleetExample = `  # Start a test broker and a worker, load the broker, and stop both
   brokerlab broker --set listeners=PLAINTEXT://127.0.0.1:17392 & broker=$!
   sleep 3

@@ -40,6 +40,8 @@ type fleetRunOptions struct {
 	yes          bool
 	eviction     evictionGuard
 	format       cli.Format
+
+	guard *connbench.Guard
 }
 
 // newFleetRun returns the command brokerlab fleet run.
@@ -57,13 +59,14 @@ LOST and are not reassigned. A worker that joins during a run takes part in the 
 
 Clients are divided evenly between the servers of --brokers. The coordinator resolves their names and verifies their
 certificates once; workers connect to those addresses and accept only those certificates. It also reads their configs: a run
-that could make a broker disconnect its other clients needs --allow-eviction.
+that could make a broker disconnect its other clients, or that cannot tell, needs --allow-eviction.
 
-Use test brokers: nothing stops the run before a broker runs out of file descriptors or memory. "brokerlab bench
-connections --workers" with --pid has that guard.
+Use test brokers. On loopback, the run finds each broker's process, and stops short of its file descriptor limit and of its
+container's memory limit. Any other broker, and a heap that may be too small, need --yes or a confirmation. Producers write
+only to a --records-topic that is empty or has the records of earlier runs.
 
-Exit status: 0 every client connected and stayed connected; 1 some did not, or an assignment was lost; 2 the run could not
-start.`,
+Exit status: 0 every client connected and stayed connected; 1 some did not, an assignment was lost, or a guard ended
+the run; 2 the run could not start.`,
 		Example: fleetExample,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -83,7 +86,7 @@ start.`,
 	f.Float64Var(&o.rate, "rate", 0, "total `number` of connections to start per second; 0: as fast as possible, which can overflow the accept queue (socket.listen.backlog.size, 50)")
 	f.DurationVar(&o.hold, "hold", 10*time.Second, "how long to hold the clients after all have connected")
 	f.StringVar(&o.clientID, "client-id", "", "the clients' `id`")
-	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not on loopback")
+	f.BoolVar(&o.yes, "yes", false, yesHelp)
 	o.eviction.addFlags(c)
 	cli.AddFormat(c, &o.format)
 	if err := c.MarkFlagRequired("brokers"); err != nil {
@@ -92,16 +95,21 @@ start.`,
 	return c
 }
 
-// buildPlan returns the plan for all clients, with one group per server of --brokers. Unless --allow-eviction is given,
-// it fails if the clients could make a broker evict other connections.
+// buildPlan returns the plan for all clients, with one group per server of --brokers. It sets o.guard, unless it
+// fails because the clients could do harm.
 func (o *fleetRunOptions) buildPlan(ctx context.Context, env cli.Env, progress *cli.Progress) (fleet.Plan, error) {
 	plan := fleet.Plan{Rate: o.rate}
 	servers, config, err := target.LoadClient(env.Stderr, o.target, o.targetConfig)
 	if err != nil {
 		return plan, err
 	}
-	if confirmErr := confirmRemoteTarget(ctx, env, servers, loadText(o.connections, o.producedTopic()), o.yes); confirmErr != nil {
-		return plan, confirmErr
+	running := &runningServers{
+		names: servers, confirmed: o.yes,
+		connections: o.connections, tls: config.Security.TLS != nil, topic: o.producedTopic(),
+	}
+	targets, err := running.locate(ctx, env)
+	if err != nil {
+		return plan, err
 	}
 	brokers := &loadTarget{options: &connbench.Options{Steps: []int{o.connections}}, dial: new(net.Dialer).DialContext}
 	defer brokers.release()
@@ -115,10 +123,8 @@ func (o *fleetRunOptions) buildPlan(ctx context.Context, env cli.Env, progress *
 		if i < o.connections%len(servers) { // the first servers share the remainder
 			group.Count++
 		}
-		if group.Target, err = connbench.Resolve(ctx, name); err != nil {
-			return plan, fmt.Errorf("connect to %s: %w", name, err)
-		}
-		err = brokers.addServer(ctx, config, connbench.Target{Name: name, Addr: group.Target}, name)
+		group.Target = targets[i].Addr
+		err = brokers.addServer(ctx, config, targets[i], name)
 		if err != nil {
 			return plan, err
 		}
@@ -127,12 +133,14 @@ func (o *fleetRunOptions) buildPlan(ctx context.Context, env cli.Env, progress *
 		plan.Groups = append(plan.Groups, group)
 	}
 	err = plan.Validate()
-	if err != nil || o.eviction.allow {
+	if err != nil {
 		return plan, err
 	}
 	progress.Set("reading the limits of the target")
 	o.eviction.apply(env, brokers.options)
-	return plan, o.eviction.explain(connbench.CheckEviction(ctx, brokers.options))
+	brokers.options.Clients = *o.clientBehaviour()
+	o.guard, err = connbench.NewGuard(ctx, brokers.options)
+	return plan, explainRefusal(err)
 }
 
 func (o *fleetRunOptions) run(ctx context.Context, env cli.Env) error {
@@ -157,6 +165,7 @@ func (o *fleetRunOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
+	defer o.guard.Close()
 	result, err := o.runPlan(ctx, options, plan, progress)
 	stop()
 	if result == nil {
@@ -165,7 +174,8 @@ func (o *fleetRunOptions) run(ctx context.Context, env cli.Env) error {
 	if printErr := o.print(env, result); printErr != nil {
 		return cli.Failed(printErr)
 	}
-	if err != nil || result.Up < o.connections || result.Lost > 0 {
+	allStayedUp := result.Up >= o.connections && result.Lost == 0
+	if err != nil || !allStayedUp || len(result.Problems) > 0 {
 		return cli.Failed(err)
 	}
 	return nil
@@ -247,12 +257,14 @@ func (o *fleetRunOptions) runPlan(ctx context.Context, options crew.Options, pla
 			}
 		}
 	}
-	showProgress := func(total fleet.Progress) bool {
-		progress.Set(fmt.Sprintf("%d of %d clients connected, %d failed", total.Up, o.connections, total.Failed))
-		return true // keep connecting
+	if err = o.guard.CheckWorkers(workers, workerNames); err != nil {
+		return nil, err
 	}
-	addProblems(workers.Add(ctx, plans, showProgress))
-	addProblems(o.holdClients(ctx, workers, progress))
+	showProgress := func(total fleet.Progress) {
+		progress.Set(fmt.Sprintf("%d of %d clients connected, %d failed", total.Up, o.connections, total.Failed))
+	}
+	hold := func(ctx context.Context) error { return o.holdClients(ctx, workers, progress) }
+	addProblems(o.guard.Load(ctx, workers, plans, showProgress, hold))
 	stats, err := workers.Stats()
 	addProblems(err)
 	result.histograms, err = workers.Latencies()

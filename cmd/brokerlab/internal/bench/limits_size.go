@@ -57,8 +57,9 @@ func LimitsOfSystem() []func(cli.Env) *cobra.Command {
 func newLimitsSize(env cli.Env) *cobra.Command {
 	var o limitsSizeOptions
 	o.preferTLS = true
+	o.sizing = true
 	c := &cobra.Command{
-		Use:   "size (--target PRODUCT | --properties FILE | --lab LAB | --pid N ...)",
+		Use:   "size (--target PRODUCT | --properties FILE | --lab LAB | ...)",
 		Short: "Find how many TLS connections a broker can hold, and propose a limit",
 		Long: `Measure what a TLS connection costs a broker on this machine, and propose a connection limit. It is an
 upper bound: set it only if your peak of connections is lower. A Java producer holds up to two connections on
@@ -70,8 +71,11 @@ of --record-size. The live heap is read after a full garbage collection, which p
 jattach or a JDK's jcmd. --memory is the memory of the whole process: a JVM does not need it, other brokers do.
 
 --properties starts Apache Kafka in a temporary lab, with the listeners and the tuning configs of your
-broker. It uses the heap, memory and file descriptors that a Compose file or a Strimzi resource states. No
-host of the file is contacted. This shell's ulimit -n does not bound the answer.
+broker. It uses the heap, JVM options, memory and file descriptors that a Compose file or a Strimzi resource
+states. A file without a heap needs --heap. No host of the file is contacted. This shell's KAFKA_HEAP_OPTS and
+ulimit -n do not change the answer.
+
+--bootstrap-server measures a running broker. On loopback its process is found; elsewhere, give --pid.
 
 --verify applies the proposal to the lab's broker, opens twice as many connections, and restarts the broker so
 that all reconnect at once. Apache Kafka is then filled with producers, which all send while it is paused,
@@ -85,8 +89,7 @@ is inconclusive.`,
   brokerlab limits size --target kafka --heap 256m --verify --record-size 500KiB --report size.html
   brokerlab limits size --properties server.properties --heap 1g
   brokerlab limits size --target brokerlab --memory 256MiB --format json
-  brokerlab limits size --bootstrap-server localhost:9093 --command-config client.properties \
-      --pid $(pgrep -f server.properties)`,
+  brokerlab limits size --bootstrap-server localhost:9093 --command-config client.properties`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
 	}
@@ -97,7 +100,7 @@ is inconclusive.`,
 	f.Lookup("listener").Usage = "`name` of the listener to size (default: the first with TLS; in --properties, the first for clients)"
 	f.StringVar(&o.memory, "memory", "",
 		"`size` of the memory that the whole broker process may use, such as 8GiB; optional for a JVM "+
-			"(default: the limit in --properties, or of the cgroup of --pid)")
+			"(default: the limit in --properties, or of a running broker's cgroup)")
 	f.Float64Var(&o.reserve, "reserve", 0.2,
 		"`fraction` that stays free: of the free heap, of direct memory and of --memory")
 	f.IntVar(&o.connections, "connections", 1000,
@@ -111,7 +114,7 @@ is inconclusive.`,
 	f.StringVar(&o.recordSize, "record-size", "",
 		"`size` of the request that each connection to Apache Kafka holds (default 100KiB)")
 	f.StringVar(&o.report, "report", "", "write a report with a chart of memory against connections "+reportPathHelp)
-	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not in a lab or on loopback")
+	f.BoolVar(&o.yes, "yes", false, yesHelp)
 	cli.AddFormat(c, &o.format)
 	return c
 }
@@ -145,8 +148,6 @@ func (o *limitsSizeOptions) check() error {
 		return cli.Usage("no target: give --target, --properties, --lab or --bootstrap-server")
 	case o.verify && !temporary:
 		return cli.Usage("--verify needs --target or --properties: it reconfigures and restarts the broker")
-	case o.Servers != "" && !temporary && len(o.pids) != 1:
-		return cli.Usage("--bootstrap-server needs one --pid: the broker process whose memory is measured")
 	case !(o.reserve >= 0 && o.reserve < 1): // also NaN
 		return cli.Usage(fmt.Sprintf("invalid --reserve %v: want a fraction of at least 0 and below 1", o.reserve))
 	case o.connections < 1 || o.settle <= 0:
@@ -178,7 +179,7 @@ func (o *limitsSizeOptions) run(ctx context.Context, env cli.Env) error {
 	if len(sizes) == 0 {
 		return err
 	}
-	err = errors.Join(err, o.writeReport(env, sizes), o.print(env, sizes))
+	err = errors.Join(err, o.writeReport(ctx, env, sizes), o.print(env, sizes))
 	return sizeStatus(sizes, err)
 }
 
@@ -216,7 +217,11 @@ func (o *limitsSizeOptions) measureRunning(ctx context.Context, env cli.Env) ([]
 	if !options.Protocol.TLS() {
 		return nil, needsTLS(fmt.Sprintf("the target's protocol is %s: use an SSL or SASL_SSL listener", options.Protocol))
 	}
-	o.useCgroupLimit()
+	if o.Servers != "" {
+		if err = o.useCgroupLimit(options.Targets[0].PID); err != nil {
+			return nil, err
+		}
+	}
 	p := cli.NewProgress(env.Stderr)
 	defer p.Stop()
 	options.Watch = func(l connbench.Live) { p.Set(progressText(&l)) }

@@ -26,6 +26,8 @@ type namedSize struct {
 	Name string `json:"name,omitempty"`
 	*connbench.Size
 	Stated []statedLimit `json:"stated,omitempty"`
+	// StatedOptions are the JVM options of --properties that the measured broker had.
+	StatedOptions []string `json:"statedJvmOptions,omitempty"`
 	// StrimziListener is the listener of a Kafka resource whose configuration.maxConnections takes the proposal.
 	StrimziListener string `json:"strimziListener,omitempty"`
 }
@@ -33,8 +35,7 @@ type namedSize struct {
 // named completes a measurement with what the command knows about its broker.
 func (o *limitsSizeOptions) named(name string, z *connbench.Size) namedSize {
 	z.Unknown = append(z.Unknown, o.notCopied...)
-	z.Warnings = append(z.Warnings, o.warnings...)
-	named := namedSize{Name: name, Size: z, Stated: o.stated}
+	named := namedSize{Name: name, Size: z, Stated: o.stated, StatedOptions: o.products.base.JVMOptions}
 	if len(z.Configs) > 0 && z.Key != connbench.MaxSSLConnections {
 		named.StrimziListener = o.strimziListener
 	}
@@ -76,7 +77,7 @@ func labelled(label, text string) string { return textfmt.Hanging(label+": ", te
 func (z namedSize) findings() string {
 	var text strings.Builder
 	text.WriteString(labelled("target", z.target()))
-	if len(z.Stated) > 0 {
+	if len(z.Stated)+len(z.StatedOptions) > 0 {
 		text.WriteString(labelled("using", z.statedLimits()))
 	}
 	if z.Proposal == 0 {
@@ -189,7 +190,7 @@ func (z namedSize) statedLimits() string {
 	for _, limit := range z.Stated {
 		limits = append(limits, limit.String())
 	}
-	return strings.Join(limits, "; ")
+	return strings.Join(append(limits, z.StatedOptions...), "; ")
 }
 
 func (z namedSize) backlog() string {

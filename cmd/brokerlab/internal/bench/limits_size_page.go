@@ -4,6 +4,7 @@ package bench
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,9 +27,12 @@ func (o *limitsSizeOptions) prepareReport() error {
 	return cmp.Or(err, cli.CheckOutputPath("--report", o.report))
 }
 
-func (o *limitsSizeOptions) writeReport(env cli.Env, sizes []namedSize) error {
+func (o *limitsSizeOptions) writeReport(ctx context.Context, env cli.Env, sizes []namedSize) error {
 	if o.report == "" {
 		return nil
+	}
+	if ctx.Err() != nil {
+		o.report = partialPath(env, o.report)
 	}
 	page := report.Page{Title: "How many connections can this broker hold?"}
 	for _, z := range sizes {

@@ -24,6 +24,8 @@ const (
 	statedDescriptors = "file descriptors"
 )
 
+const placeholderRemedy = "Write a number there, or set its variable in .env"
+
 // statedLimit is a limit that was taken from a file or a cgroup, because no flag gave it.
 type statedLimit struct {
 	Name   string `json:"name"`
@@ -40,7 +42,7 @@ func (l statedLimit) String() string {
 }
 
 // statedLimit returns the stated limit of this name, or the zero value.
-func (o *limitsSizeOptions) statedLimit(name string) statedLimit {
+func (o *brokerFile) statedLimit(name string) statedLimit {
 	if i := slices.IndexFunc(o.stated, func(l statedLimit) bool { return l.Name == name }); i >= 0 {
 		return o.stated[i]
 	}
@@ -52,17 +54,19 @@ func (o *limitsSizeOptions) memoryLimit() int64 {
 	return cmp.Or(o.memoryBytes, o.statedLimit(statedMemory).Value)
 }
 
-// useCgroupLimit makes the limit of the cgroup of --pid the default for --memory.
-func (o *limitsSizeOptions) useCgroupLimit() {
-	if len(o.pids) == 0 || o.memory != "" {
-		return
+// useCgroupLimit makes the limit of a running broker's cgroup the default for --memory.
+func (o *limitsSizeOptions) useCgroupLimit(pid int) error {
+	if o.memory != "" {
+		return nil
 	}
-	memory, err := machine.ReadMemoryLimit(o.pids[0])
+	memory, err := machine.ReadMemoryLimit(pid)
 	if err != nil {
-		o.warn("if the broker has a memory limit, give it with --memory: %v", err)
-	} else if memory.Limit > 0 {
+		return cli.NotRun(fmt.Errorf("the memory limit of process %d is not known: %w. Or give it with --memory", pid, err))
+	}
+	if memory.Limit > 0 {
 		o.stated = append(o.stated, statedLimit{statedMemory, memory.Limit, "the process's cgroup"})
 	}
+	return nil
 }
 
 // useFileLimits takes the limits that no flag gives from --properties. It fails if one of them cannot be read.
@@ -75,7 +79,7 @@ func (o *limitsSizeOptions) useFileLimits(r serverconfig.Resources) error {
 	if o.memory == "" {
 		memoryErr = o.useFileLimit(statedMemory, r.Memory, "Give --memory")
 	}
-	descriptorsErr := o.useFileLimit(statedDescriptors, r.Descriptors, "Write a number there, or set its variable in .env")
+	descriptorsErr := o.useFileLimit(statedDescriptors, r.Descriptors, placeholderRemedy)
 	if err := errors.Join(heapErr, memoryErr, descriptorsErr); err != nil {
 		return cli.NotRun(err)
 	}
@@ -92,47 +96,29 @@ func (o *brokerFile) useFileLimit(name string, limit serverconfig.Limit, remedy 
 	return nil
 }
 
-// useFileJVM gives the file's heap to those of the products that are Apache Kafka.
+// useFileJVM gives the file's heap and JVM options to those of the products that are Apache Kafka.
 func (o *brokerFile) useFileJVM(products *benchProducts, r serverconfig.Resources) error {
 	if !slices.ContainsFunc(products.targets, func(t string) bool { return strings.HasPrefix(t, "kafka") }) {
 		return nil
 	}
-	err := o.useFileHeap(products, r.Heap)
-	o.warnOfJVMOptions(r.JVMOptions)
-	return err
+	products.base.JVMOptions = r.JVMOptions
+	return errors.Join(o.useFileHeap(products, r), r.JVMOptionsErr)
 }
 
-// useFileHeap makes the file's heap the default for --heap, unless a variable of this process chooses the heap.
-func (o *brokerFile) useFileHeap(products *benchProducts, heap serverconfig.Limit) error {
-	variable := kafkahome.HeapOverride(os.Getenv)
-	if variable == "" && os.Getenv("KAFKA_HEAP_OPTS") != "" {
-		variable = "KAFKA_HEAP_OPTS"
+// useFileHeap makes the file's heap the default for --heap. The shell's heap says nothing about the file's broker.
+func (o *brokerFile) useFileHeap(products *benchProducts, r serverconfig.Resources) error {
+	if len(products.heaps) > 0 {
+		return nil
 	}
-	isStated := heap != serverconfig.Limit{}
-	switch {
-	case len(products.heaps) > 0:
-	case variable != "" && isStated:
-		o.warn("%s of this shell replaces the heap that %s states: unset it to use that heap", variable, o.properties)
-	case variable != "":
-	case isStated:
-		products.heaps = []string{fmt.Sprintf("%dk", heap.Value>>10)}
-		return o.useFileLimit(statedHeap, heap, "Give --heap")
-	default:
-		o.warn("%s states no heap size, so 1g is assumed: give yours with --heap", o.properties)
+	heap := cmp.Or(r.Heap, r.DefaultHeap)
+	if heap == (serverconfig.Limit{}) {
+		return fmt.Errorf("%s states no heap size, and the result depends on it: give your broker's, as in --heap 1g",
+			o.properties)
 	}
-	return nil
-}
-
-// warnOfJVMOptions names those of the file's options that the lab's JVM does not get.
-func (o *brokerFile) warnOfJVMOptions(options []string) {
-	applied := kafkahome.Options(os.Getenv)
-	missing := slices.DeleteFunc(options, func(option string) bool { return slices.Contains(applied, option) })
-	if len(missing) > 0 {
-		o.warn("the limit may be too high without the file's %s: put that into KAFKA_JVM_PERFORMANCE_OPTS, and run again",
-			strings.Join(missing, " "))
+	if variable := kafkahome.HeapOverride(os.Getenv); variable != "" {
+		return fmt.Errorf("%s of this shell has a heap size, which would replace that of %s: remove it",
+			variable, o.properties)
 	}
-}
-
-func (o *brokerFile) warn(format string, args ...any) {
-	o.warnings = append(o.warnings, fmt.Sprintf(format, args...))
+	products.heaps = []string{fmt.Sprintf("%dk", heap.Value>>10)}
+	return o.useFileLimit(statedHeap, heap, "Give --heap")
 }

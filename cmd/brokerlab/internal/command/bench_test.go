@@ -51,7 +51,7 @@ func TestBenchExplainsAnInvalidCommandLine(t *testing.T) {
 		{append(slices.Clone(size), "--properties", plaintext), 2, "no SSL or SASL_SSL listener"},
 		{append(slices.Clone(size), "--properties", plaintext+".absent"), 2, "no such file"},
 		{append(slices.Clone(size), "--properties", plaintext, "--lab", "x"), 2, "its own lab"},
-		{append(slices.Clone(size), "--bootstrap-server", "127.0.0.1:1"), 2, "--pid"},
+		{append(slices.Clone(size), "--bootstrap-server", "127.0.0.1:1", "--pid", "1,2"), 2, "--pid"},
 		{append(slices.Clone(size), "--bootstrap-server", "127.0.0.1:1", "--pid", "1", "--reserve", "1"), 2, "--reserve"},
 	} {
 		got := run(t, append([]string{"brokerlab"}, c.args...)...)

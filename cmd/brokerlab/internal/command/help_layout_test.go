@@ -124,9 +124,9 @@ func TestTheExamplesOfTheRootAndOfRunBeginWithAGate(t *testing.T) {
 	}
 }
 
-// Only its process lets a command stop before a broker runs out of file descriptors or memory. fleet run has no --pid,
-// so its examples must start the broker that they load.
-func TestNoExampleLoadsARunningBrokerWithoutItsPID(t *testing.T) {
+// Only its process lets a command stop before a broker runs out of file descriptors or memory, and a command finds that
+// only on loopback. The examples of fleet run start the broker that they load.
+func TestNoExampleLoadsARunningBrokerWithoutItsProcess(t *testing.T) {
 	t.Parallel()
 	guardedLoad := regexp.MustCompile(`brokerlab (?:bench connections|limits size) .*--bootstrap-server`)
 	fleetLoad := regexp.MustCompile(`brokerlab fleet run .*--brokers (\S+)`)
@@ -136,8 +136,8 @@ func TestNoExampleLoadsARunningBrokerWithoutItsPID(t *testing.T) {
 		for i, line := range lines {
 			if guardedLoad.MatchString(line) {
 				loads++
-				if !strings.Contains(line, " --pid ") {
-					t.Errorf("%s --help loads a broker without --pid: %s", c.CommandPath(), line)
+				if !strings.Contains(line, "--bootstrap-server localhost:") || strings.Contains(line, "--yes") {
+					t.Errorf("%s --help loads a broker that may be unguarded: %s", c.CommandPath(), line)
 				}
 			}
 			if m := fleetLoad.FindStringSubmatch(line); m != nil {

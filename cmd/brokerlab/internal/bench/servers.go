@@ -1,0 +1,184 @@
+//go:build linux
+
+package bench
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
+	"github.com/brokerlab/brokerlab/scenarios/connbench"
+)
+
+const yesHelp = "skip the confirmation for a broker that is not on loopback, cannot be guarded, or has too small a heap"
+
+// runningServers are the brokers outside a lab that a command is about to load.
+type runningServers struct {
+	names     []string // host:port
+	pids      []int    // of --pid: none, one, or one for each server
+	confirmed bool
+	// sizing is set for limits size. It has no result without the broker's process, and fits its load to the heap.
+	sizing bool
+
+	connections int
+	tls         bool
+	topic       string // to which the clients write, or ""
+}
+
+// load says what the brokers would get.
+func (s *runningServers) load() string {
+	text := fmt.Sprintf("up to %d connections", s.connections)
+	if s.topic != "" {
+		text += fmt.Sprintf(", which write records to the topic %q", s.topic)
+	}
+	return text
+}
+
+// locate returns the servers with their addresses and, if those are known, their processes. It asks for a confirmation
+// before it connects to a server that is not on loopback, and if a run could not guard the processes.
+func (s *runningServers) locate(ctx context.Context, env cli.Env) ([]connbench.Target, error) {
+	if len(s.pids) > 1 && len(s.pids) != len(s.names) {
+		return nil, cli.Usage(fmt.Sprintf("--pid: %d processes for %s: give one, or one per server",
+			len(s.pids), textfmt.Plural(len(s.names), "server")))
+	}
+	remote, err := s.remote(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if remote != "" {
+		err = s.confirmRemote(env, remote)
+		if err != nil {
+			return nil, err
+		}
+	}
+	targets := make([]connbench.Target, len(s.names))
+	for i, name := range s.names {
+		targets[i].Name = name
+		if targets[i].Addr, err = connbench.Resolve(ctx, name); err != nil {
+			return nil, fmt.Errorf("connect to %s: %w", name, err)
+		}
+	}
+	switch {
+	case len(s.pids) > 0:
+		err = s.useGivenProcesses(targets)
+	case remote == "":
+		err = s.findProcesses(env, targets)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return targets, s.confirmUnguarded(env, targets)
+}
+
+// remote lists the servers that have an address outside loopback, or returns "".
+func (s *runningServers) remote(ctx context.Context) (string, error) {
+	var remote []string
+	for _, name := range s.names {
+		addrs, err := connbench.Addresses(ctx, name)
+		if err != nil {
+			return "", fmt.Errorf("resolve %s: %w", name, err)
+		}
+		isRemote := func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }
+		if slices.ContainsFunc(addrs, isRemote) {
+			remote = append(remote, fmt.Sprintf("%s (%s)", name, textfmt.Join(addrs)))
+		}
+	}
+	return strings.Join(remote, ", "), nil
+}
+
+func (s *runningServers) confirmRemote(env cli.Env, remote string) error {
+	if s.sizing && len(s.pids) == 0 {
+		return needsPID(remote + " is not on loopback")
+	}
+	return s.confirm(env, fmt.Sprintf("%s is not in a lab or on loopback, and would get %s", remote, s.load()))
+}
+
+func needsPID(why string) error {
+	return cli.Usage(why + ". Give --pid: the broker process whose memory is measured")
+}
+
+func (s *runningServers) useGivenProcesses(targets []connbench.Target) error {
+	for i := range targets {
+		pid := s.pids[min(i, len(s.pids)-1)] // a single PID applies to all servers
+		if listens, err := kernelsource.HoldsListener(pid); err == nil && !listens {
+			return cli.Usage(fmt.Sprintf("--pid %d: that process listens on no TCP port; name the broker itself, "+
+				"not its start script or wrapper", pid))
+		}
+		targets[i].PID = pid
+	}
+	return nil
+}
+
+// findProcesses gives all targets their process, or none: the cost of a connection is that of all processes together.
+func (s *runningServers) findProcesses(env cli.Env, targets []connbench.Target) error {
+	pids := make([]int, len(targets))
+	for i := range targets {
+		var err error
+		pids[i], err = connbench.FindBroker(targets[i].Addr)
+		if err == nil {
+			continue
+		}
+		why := fmt.Sprintf("the broker's process at %s was not found: %v", targets[i].Name, err)
+		if s.sizing {
+			return needsPID(why)
+		}
+		return s.confirm(env, s.unguarded(why))
+	}
+	for i, pid := range pids {
+		targets[i].PID = pid
+	}
+	return nil
+}
+
+func (s *runningServers) confirmUnguarded(env cli.Env, targets []connbench.Target) error {
+	connections := s.connections
+	if s.sizing {
+		connections = 0
+	}
+	if err := connbench.CheckGuardable(targets, connections, s.tls); err != nil {
+		return s.confirm(env, s.unguarded(err.Error()))
+	}
+	return nil
+}
+
+func (s *runningServers) unguarded(why string) string {
+	return fmt.Sprintf("%s. The broker would get %s, and could run out of file descriptors or memory", why, s.load())
+}
+
+// confirm asks the user to accept a risk, unless --yes was given or an earlier question was answered. Without a
+// terminal it fails instead.
+func (s *runningServers) confirm(env cli.Env, risk string) error {
+	if s.confirmed {
+		return nil
+	}
+	if !cli.IsTerminal(env.Stderr) {
+		return cli.NotRun(errors.New(risk + ": give --yes to confirm"))
+	}
+	if _, err := fmt.Fprintf(env.Stderr, "%s. Continue? [y/N] ", risk); err != nil {
+		return err
+	}
+	answer, err := bufio.NewReader(env.Stdin).ReadString('\n')
+	s.confirmed = err == nil && strings.EqualFold(strings.TrimSpace(answer), "y")
+	if !s.confirmed {
+		return errors.New("not started")
+	}
+	return nil
+}
+
+// explainRefusal adds the remedy to the refusal of a load, and returns other errors as they are.
+func explainRefusal(err error) error {
+	switch {
+	case errors.Is(err, connbench.ErrEviction):
+		return cli.NotRun(fmt.Errorf("not started: %w, or give --allow-eviction", err))
+	case errors.Is(err, connbench.ErrForeignTopic):
+		return cli.NotRun(fmt.Errorf("not started: %w. Name an empty topic with --records-topic", err))
+	}
+	return err
+}
