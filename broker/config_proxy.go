@@ -39,6 +39,8 @@ func (c *Config) isAppliedByProxy(key string) bool {
 		return false // the broker reads these only for brokerlab's engine
 	case "auto.create.topics.enable":
 		return !c.AutoCreateTopics // a proxy can forbid creation, but only Kafka can allow it
+	case "delete.topic.enable":
+		return strings.EqualFold(c.Properties[key], "false") // likewise for deletion
 	}
 	_, readByBroker := lookupProperty(name)
 	readByPolicy := slices.Contains(configpush.DeclaredKeys(), key)

@@ -304,7 +304,7 @@ func sendAs(r *rawConn, clientID string, req kmsg.Request) {
 
 func TestQuotaUsageIsDescribedAndMeasuredWithBoundedNames(t *testing.T) {
 	t.Parallel()
-	b, root := startQuotaBroker(t)
+	b, root := startQuotaBroker(t, "brokerlab.allow.unenforced.quotas=true")
 	root.createTopics("t")
 	setByteRate(root.rawConn, "", protocol.ProducerByteRate, 2)
 	setByteRate(root.rawConn, "CN=a b*~", "request_percentage", 5)
