@@ -14,12 +14,16 @@ import (
 // IDs.
 func planCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (requestPlan, error) {
 	totalPartitions := 0
+	newPartitions := 0              // without those of topics that exist
 	occurrences := map[string]int{} // how often the request names each topic
 	for i := range req.Topics {
 		occurrences[req.Topics[i].Topic]++
 		totalPartitions += e.requestedPartitions(&req.Topics[i])
+		if e.topics.partitionCount(req.Topics[i].Topic) == 0 {
+			newPartitions += e.requestedPartitions(&req.Topics[i])
+		}
 	}
-	overLimit := !e.topics.hasRoom(totalPartitions, e.maxPartitions)
+	overLimit := !e.topics.hasRoom(newPartitions, e.maxPartitions)
 	forwarded := *req
 	forwarded.Version = 7
 	forwarded.Topics = make([]kmsg.CreateTopicsRequestTopic, 0, len(req.Topics))

@@ -17,6 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/software"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -79,6 +80,7 @@ func (o *benchTarget) open(ctx context.Context, env cli.Env, maxConnections int,
 		t.release()
 		return nil, nil, interrupted(ctx, err)
 	}
+	interrupt.Catch()
 	return t.options, t.release, nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
@@ -166,6 +167,7 @@ func (o *fleetRunOptions) run(ctx context.Context, env cli.Env) error {
 		return err
 	}
 	defer o.guard.Close()
+	interrupt.Catch()
 	result, err := o.runPlan(ctx, options, plan, progress)
 	stop()
 	if result == nil {

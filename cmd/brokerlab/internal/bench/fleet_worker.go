@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/wait"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab/netns"
@@ -29,6 +30,7 @@ func NewFleetWorker(env cli.Env) *cobra.Command {
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			interrupt.Catch()
 			var namespaces namespaceCache
 			defer namespaces.close()
 			stopReleasingMemory := memory.Watch(c.Context(), memory.Clients)
@@ -79,6 +81,7 @@ Exit status: 0 interrupted; 1 the topic could not be reached within --wait. Afte
 				}
 				options.Credentials = (&connbench.WorkerCredentials{Config: config}).Fill
 			}
+			interrupt.Catch()
 			var namespaces namespaceCache
 			defer namespaces.close()
 			stopReleasingMemory := memory.Watch(c.Context(), memory.Clients)

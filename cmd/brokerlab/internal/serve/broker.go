@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/selfstart"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/kernelcount"
@@ -95,6 +96,7 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 		}
 		cfg.Warnings = append(cfg.Warnings, "these variables are not used without --from-env: "+strings.Join(unused, ", "))
 	}
+	interrupt.Catch()
 	log := newServerLogger(env, o.level, o.json)
 	options := []broker.Option{broker.WithLog(log), broker.WithStart(ctx), kernelcount.Option(cfg, log)}
 	if selfstart.IsMarked() { // a lab lists the configs that it does not apply
