@@ -66,7 +66,8 @@ coverage and a filterable grid of principals, networks and resources.
 
 Exit status: 0 every observed decision is as expected; 1 one is not; 2 the file is invalid, an error made a decision
 inconclusive, no decision was checked, there are ACLs and none was exercised, --require-coverage is set and one was not read or
-exercised, or the cluster that the lab reproduces has no authorizer.`,
+exercised, the file's ACLs contradict a decision that was not observed, or the cluster that the lab reproduces has no authorizer,
+or access settings that the lab lacks.`,
 		Example: `  brokerlab check reproduced.yaml --report report
   brokerlab check reproduced.yaml --target kafka --require-coverage
   brokerlab check reproduced.yaml --bootstrap-server kafka1:9094 --command-config alice.properties`,
