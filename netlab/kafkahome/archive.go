@@ -93,10 +93,7 @@ func unpack(archive io.Reader, dest string) (err error) {
 	if err != nil {
 		return errors.New("not a Kafka release: the file is not a gzip archive, such as kafka_2.13-" + Default + ".tgz")
 	}
-	sudoUser, err := lookupSudoUser()
-	if err != nil {
-		return err
-	}
+	sudoUser := lookupSudoUser()
 	temp, err := createTempDir(filepath.Dir(dest))
 	if err != nil {
 		return fmt.Errorf("%w (set %s to a directory that you can write to)", err, Variable)

@@ -8,12 +8,10 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"os/user"
 	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -107,10 +105,7 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 	if err != nil {
 		return fmt.Errorf("%w: install it (Debian: apt-get install maven), or %s", ErrNoMaven, manualDownloadHint)
 	}
-	sudoUser, err := lookupSudoUser()
-	if err != nil {
-		return err
-	}
+	sudoUser := lookupSudoUser()
 	ctx, release := interrupt.PostponeContext(ctx) // until Maven has exited and the directory is removed
 	defer release()
 	temp, err := createTempDir(dir)
@@ -156,6 +151,10 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 	if _, err = At(home); err != nil {
 		return fmt.Errorf("the download is not a Kafka release: %w", err)
 	}
+	err = output.checkPOMs(libs)
+	if err != nil {
+		return err
+	}
 	err = os.Rename(home, filepath.Join(dir, version))
 	if _, findErr := findIn(dir, version); findErr == nil {
 		return nil // installed by this call, or by a concurrent fetch
@@ -186,6 +185,7 @@ type mavenLog struct {
 	errorLines        bytes.Buffer // Maven's ERROR and FATAL messages
 	otherLines        bytes.Buffer // lines without a log level, such as those of the mvn script
 	lastTransferError string       // the last warning or error about a failed download
+	unreadPOMs        [][]string   // the matches of unreadPOM
 }
 
 // explainFailure returns an error with the cause of Maven's failure. It distinguishes a missing release, an unreachable
@@ -242,6 +242,9 @@ func (l *mavenLog) parseLine(line string) {
 		detail, _, _ = strings.Cut(detail, " -> [Help")
 		l.lastTransferError = failedTransfer + detail
 	}
+	if match := unreadPOM.FindStringSubmatch(line); match != nil {
+		l.unreadPOMs = append(l.unreadPOMs, match)
+	}
 	for _, level := range []string{"[ERROR] ", "[FATAL] "} {
 		text, ok := strings.CutPrefix(line, level)
 		if !ok {
@@ -294,18 +297,14 @@ type fileOwner struct {
 	home     string
 }
 
-// lookupSudoUser returns the user who ran sudo. Without sudo, the result has uid -1.
-func lookupSudoUser() (fileOwner, error) {
-	noUser := fileOwner{uid: -1}
+// lookupSudoUser returns the user who ran sudo. The result has uid -1 without sudo, and if that user's home is not known.
+func lookupSudoUser() fileOwner {
 	uid, gid, sudo := outfile.SudoUser()
-	if !sudo {
-		return noUser, nil
+	home := sudoHome()
+	if !sudo || home == "" {
+		return fileOwner{uid: -1}
 	}
-	u, err := user.LookupId(strconv.Itoa(uid))
-	if err != nil {
-		return noUser, fmt.Errorf("look up the sudo user: %w", err)
-	}
-	return fileOwner{uid, gid, u.HomeDir}, nil
+	return fileOwner{uid, gid, home}
 }
 
 // chown makes o the owner of file.
