@@ -134,7 +134,7 @@ func upLocked(ctx context.Context, dir labDir, lab *topology.Lab, o Options) (*L
 			return built, nil
 		}
 	}
-	if ctx.Err() != nil {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = fmt.Errorf("%w%s", err, dir.logTails())
 	}
 	cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)

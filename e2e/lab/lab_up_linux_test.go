@@ -98,3 +98,16 @@ func TestAnInterruptedLabUpRemovesOnlyALabThatItBuilt(t *testing.T) {
 		harness.Brokerlab(t, "limits", "show", "--lab", name).Expect(t, 0)
 	})
 }
+
+func TestALabThatASecondLabUpHasCompletedOutlivesTheFirst(t *testing.T) {
+	t.Parallel()
+	const slowLab = "nodes: {k: {kind: broker}}\nsubnets: {dc: {cidr: 10.1.0.0/24, link: {rtt: 1s}}}\n"
+	file, name := writeLabWithTopics(t, slowLab, 1)
+	first := harness.Start(t, "lab", "up", file)
+	kit.Eventually(t, "the first lab up creates the topics", func() bool { return strings.Contains(first.Log.String(), "creating topics") })
+	harness.Must(t, first.Cmd.Process.Signal(syscall.SIGSTOP))
+	harness.Brokerlab(t, "lab", "up", file).Expect(t, 0)
+	harness.Must(t, first.Cmd.Process.Signal(syscall.SIGTERM))
+	first.Stop(t, syscall.SIGCONT)
+	harness.Brokerlab(t, "lab", "inspect", name).Expect(t, 0)
+}

@@ -140,7 +140,7 @@ func (o *labUpOptions) complete(
 	if err == nil {
 		st, err = lab.Inspect(ctx)
 	}
-	if err == nil && lab.Temporary() {
+	if err == nil && o.testPID == 0 { // also if another lab up has begun the lab, and may still remove it
 		err = lab.Keep()
 	}
 	isNew := lab.Temporary() || o.testPID != 0
