@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -47,7 +48,8 @@ example, Strimzi cannot have User:*, or both User:ann and User:CN=ann.
 
 Strimzi deletes the credentials and quotas that an applied KafkaUser lacks. KafkaUsers of the input keep their
 authentication, quotas, template and metadata. A warning names the principals that have no KafkaUser in the input.
---output may name an input, unless that file would lose these fields or other Kubernetes resources.
+--output may name an input, unless that file would lose these fields or other Kubernetes resources. An input
+without ACLs replaces no other file.
 
 Strimzi 1.0 serves only the API version v1, and creates a user only if it has the label strimzi.io/cluster: use
 --strimzi-api-version and --strimzi-cluster.
@@ -135,7 +137,18 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 	if err = loaded.KafkaUsers.CheckReplace(to, o.replaces); err != nil {
 		return cli.Usage(fmt.Sprintf("%s is an input and would be replaced: choose another name with --output. %v", o.output, err))
 	}
+	if o.erasesOutput(loaded) {
+		return cli.NotRun(fmt.Errorf("the input has no ACLs, so %s is not replaced: check the command that wrote the input, "+
+			"or remove that file first", o.output))
+	}
 	return o.write(env, to, loaded)
+}
+
+// erasesOutput reports whether files without ACLs, such as the output of a failed command, would replace another file's content.
+func (o *exportOptions) erasesOutput(loaded *aclsource.Setup) bool {
+	isEmptyCopy := len(o.files) > 0 && len(loaded.ACLs) == 0 && !slices.ContainsFunc(o.files, o.replaces)
+	existing, err := os.Stat(o.output)
+	return isEmptyCopy && err == nil && existing.Mode().IsRegular() && existing.Size() > 0
 }
 
 func (o *exportOptions) write(env cli.Env, to aclfile.Format, loaded *aclsource.Setup) error {

@@ -114,6 +114,16 @@ func TestEmptyFilesAreNotReportedAsEqual(t *testing.T) {
 	expectACLs(t, "export --to jsonl --acls "+empty, 0, "has no ACLs")
 }
 
+func TestAnInputWithoutACLsDoesNotEraseAnExport(t *testing.T) {
+	t.Parallel()
+	backup := filepath.Join(t.TempDir(), "backup.jsonl")
+	expectACLs(t, "export "+writeReadACLs(t)+" -o "+backup, 0)
+	expectACLs(t, "export "+writeReadACLs(t, "DENY User:a t *")+" -o "+backup, 0)
+	expectACLs(t, "export "+writeReadACLs(t)+" -o "+backup, 2)
+	expectACLs(t, "export - -o "+backup, 2)
+	expectACLs(t, "export "+backup+" --to jsonl", 0, "User:a")
+}
+
 func TestAMatrixHonoursTheKafkaVersion(t *testing.T) {
 	t.Parallel()
 	matrix := "matrix --allow-everyone --topic t --acls " + writeReadACLs(t, "ALLOW User:a t 10.0.0.0/8", "ALLOW User:b t 10.0.0.1")
