@@ -42,7 +42,7 @@ func TestCheckUsesAndLeavesAKeptLab(t *testing.T) {
 	file := harness.InitExampleLab(t, name)
 	t.Cleanup(func() { harness.Brokerlab(t, "lab", "down", name) })
 	harness.Brokerlab(t, "check", file, "--keep").Expect(t, 0)
-	state := filepath.Join("/run/brokerlab", name, "state.json")
+	state := "/run/brokerlab/" + name + "/state.json"
 	built, err := os.Stat(state)
 	harness.Must(t, err)
 

@@ -31,7 +31,7 @@ const (
 // The files are those of [newInterruptDir].
 var waitingArgs = map[string][]string{
 	"acls":         {"--list " + withConfig},
-	"acls diff":    {"acls.csv -", "-", "acls.csv acls.csv --log -", "acls.csv acls.csv --connections -", "--base HEAD acls.csv --properties /dev/stdin"},
+	"acls diff":    {"acls.csv -", "-", "acls.csv ./acls.csv --log -", "acls.csv ./acls.csv --connections -", "--base HEAD acls.csv --properties /dev/stdin"},
 	"acls expand":  {"- --to jsonl"},
 	"acls explain": {"-" + question, "acls.csv --batch /dev/stdin", "acls.csv --log -"},
 	"acls export":  {"- --to jsonl -o old", "- --to jsonl -o new", withConfig + " --to jsonl -o old"},

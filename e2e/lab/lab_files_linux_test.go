@@ -24,7 +24,7 @@ func TestAFullDiskLeavesAllTheOldFilesOfALab(t *testing.T) {
 	// The disk has room for one and a half copies of the old files, which is enough for the new ACLs alone.
 	got := harness.Run(t, "", "unshare", "-m", "sh", "-ec", `cd "$1"; mkdir old disk
 		"$0" lab init --acls old.csv -o old/lab.yaml
-		mount -t tmpfs -o size=$(($(du -sk old | cut -f1) * 3 / 2))k disk disk
+		mount -t tmpfs -o size=$(($(du -sk old | cut -f1) * 3 / 2))k tmpfs disk
 		cp old/* disk
 		test -s disk/lab.acls.jsonl
 		"$0" lab init --acls new.csv -o disk/lab.yaml --force || test $? = 2

@@ -78,11 +78,8 @@ func (e *Engine) planLogStarts(req *kmsg.DeleteRecordsRequest, settings map[stri
 			topic := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
 			for i := range t.Partitions {
 				logEnd := &t.Partitions[i]
-				if logEnd.ErrorCode == 0 && settings[t.Topic].isOnlyCompacted() {
-					logEnd.ErrorCode = kerr.PolicyViolation.Code
-				}
 				id := datadir.PartitionID{Topic: ids[t.Topic], Partition: logEnd.Partition}
-				p := e.deleteRecordsResult(id, deleteBefore[topicPartition{t.Topic, logEnd.Partition}], logEnd)
+				p := e.deleteRecordsResult(id, deleteBefore[topicPartition{t.Topic, logEnd.Partition}], logEnd, settings[t.Topic])
 				if p.ErrorCode == 0 {
 					starts = append(starts, datadir.Start{
 						PartitionID: id, Offset: p.LowWatermark, Epoch: logEnd.LeaderEpoch,
@@ -106,7 +103,7 @@ const latestOffset = -1
 // deleting them. logEnd is the partition's ListOffsets result. As in Kafka, an offset from 0 up to the log start is not
 // an error.
 func (e *Engine) deleteRecordsResult(
-	id datadir.PartitionID, deleteBefore int64, logEnd *kmsg.ListOffsetsResponseTopicPartition,
+	id datadir.PartitionID, deleteBefore int64, logEnd *kmsg.ListOffsetsResponseTopicPartition, settings topicSettings,
 ) kmsg.DeleteRecordsResponseTopicPartition {
 	out := kmsg.DeleteRecordsResponseTopicPartition{
 		Partition: id.Partition, LowWatermark: -1, ErrorCode: logEnd.ErrorCode,
@@ -114,6 +111,8 @@ func (e *Engine) deleteRecordsResult(
 	_, exists := e.topics.name(id.Topic)
 	switch {
 	case out.ErrorCode != 0:
+	case settings.isOnlyCompacted():
+		out.ErrorCode = kerr.PolicyViolation.Code
 	case !exists: // the topic was created or deleted after the request arrived
 		out.ErrorCode = kerr.UnknownTopicOrPartition.Code
 	case deleteBefore == latestOffset:

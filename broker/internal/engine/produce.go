@@ -88,16 +88,23 @@ func (e *Engine) planBatches(req *kmsg.ProduceRequest, settings map[string]topic
 		r, _ := resp.(*kmsg.ProduceResponse)
 		e.windows.reconcile(&forwarded, r)
 		r.Version = req.Version
-		for i := range r.Topics {
-			r.Topics[i].TopicID = ids[r.Topics[i].Topic]
-			if settings[r.Topics[i].Topic].usesAppendTime() {
-				times.report(r.Topics[i].Partitions)
-			}
-		}
+		completeResults(r.Topics, ids, settings, &times)
 		r.Topics = mergeRefusedPartitions(r.Topics, refused)
 		return r, nil
 	}
 	return requestPlan{req: &forwarded, beforeSend: times.stamp, rewrite: rewrite}, nil
+}
+
+// completeResults adds what kfake's Produce response lacks: the topic IDs, and the append time of topics that use it.
+func completeResults(
+	results []kmsg.ProduceResponseTopic, ids map[string][16]byte, settings map[string]topicSettings, times *appendTimes,
+) {
+	for i := range results {
+		results[i].TopicID = ids[results[i].Topic]
+		if settings[results[i].Topic].usesAppendTime() {
+			times.report(results[i].Partitions)
+		}
+	}
 }
 
 // refusedTopicResult builds a Produce result with the same error for every partition of a topic.

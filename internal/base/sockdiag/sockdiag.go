@@ -245,15 +245,12 @@ func parse(sockets []Socket, batch []byte, seq uint32) (_ []Socket, done bool, _
 			continue
 		}
 		switch messageType {
-		case unix.NLMSG_DONE, unix.NLMSG_ERROR: // both begin with 0 or a negative errno
-			if len(body) < 4 {
-				return sockets, false, errTruncated
-			}
-			if code := int32(endian.Uint32(body)); code < 0 {
-				return sockets, false, unix.Errno(-code)
-			}
-			if messageType == unix.NLMSG_DONE {
-				return sockets, true, nil
+		case unix.NLMSG_DONE:
+			err := parseStatus(body)
+			return sockets, err == nil, err
+		case unix.NLMSG_ERROR:
+			if err := parseStatus(body); err != nil {
+				return sockets, false, err
 			}
 		case unix.SOCK_DIAG_BY_FAMILY:
 			s, isLive, err := parseSocket(body)
@@ -266,6 +263,17 @@ func parse(sockets []Socket, batch []byte, seq uint32) (_ []Socket, done bool, _
 		}
 	}
 	return sockets, false, nil
+}
+
+// parseStatus returns the error in the body of NLMSG_DONE or NLMSG_ERROR. Both begin with 0 or a negative errno.
+func parseStatus(body []byte) error {
+	if len(body) < 4 {
+		return errTruncated
+	}
+	if code := int32(binary.NativeEndian.Uint32(body)); code < 0 {
+		return unix.Errno(-code)
+	}
+	return nil
 }
 
 func align(n int) int { return (n + unix.NLMSG_ALIGNTO - 1) &^ (unix.NLMSG_ALIGNTO - 1) }

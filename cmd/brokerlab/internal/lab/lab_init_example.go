@@ -67,7 +67,8 @@ func writeExample(w io.Writer, name string, force bool) error {
 		outputs = append(outputs, outfile.File{Path: file, Content: e.Content(i), Perm: mode})
 		fmt.Fprintf(&b, "wrote %s\n", file)
 	}
-	if err = cli.WriteOutputs("write", outputs); err != nil {
+	err = cli.WriteOutputs("write", outputs)
+	if err != nil {
 		return err
 	}
 	if heading, commands := nextSteps(e); len(commands) > 0 {
