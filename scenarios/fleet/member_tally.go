@@ -127,7 +127,8 @@ func (m *member) countResponse(tally *Tally, summary *responseSummary) {
 	}
 	if summary.code != 0 {
 		tally.Counts[CountErrors]++
-		tally.LastError = kerr.TypedErrorForCode(summary.code).Message
+		tally.LastErrorCode = kerr.TypedErrorForCode(summary.code).Message
+		tally.LastError = tally.LastErrorCode
 	}
 	if isAuthorizationError(summary.code) {
 		tally.Counts[CountDenied]++

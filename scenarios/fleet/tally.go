@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"maps"
 	"time"
 
@@ -73,6 +74,8 @@ type Tally struct {
 	GivenUp map[Latency][]time.Duration
 	// LastError describes the latest connection failure or error code.
 	LastError string
+	// LastErrorCode is the name of the latest error code, also if a connection has failed since.
+	LastErrorCode string
 }
 
 // NewTally returns an empty tally.
@@ -142,16 +145,15 @@ func (t *Tally) AddHealth(r *health.Report) {
 }
 
 // addEvents adds the counts and the finished and given-up latencies of another tally to t, and takes the other tally's
-// LastError if that is set.
+// latest errors if it has any.
 func (t *Tally) addEvents(other *Tally) {
 	for name, n := range other.Counts {
 		t.Counts[name] += n
 	}
 	appendSamples(t.Finished, other.Finished)
 	appendSamples(t.GivenUp, other.GivenUp)
-	if other.LastError != "" {
-		t.LastError = other.LastError
-	}
+	t.LastError = cmp.Or(other.LastError, t.LastError)
+	t.LastErrorCode = cmp.Or(other.LastErrorCode, t.LastErrorCode)
 }
 
 func appendSamples(to, from map[Latency][]time.Duration) {

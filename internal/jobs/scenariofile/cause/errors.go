@@ -132,7 +132,7 @@ func failedRequests(e *Evidence) []verdict.Finding {
 	for _, known := range e.requestErrors() {
 		pattern := regexp.MustCompile(known.pattern)
 		hasError := func(g *verdict.Group) bool {
-			isReported := pattern.MatchString(g.Reported()) || pattern.MatchString(g.LastError)
+			isReported := slices.ContainsFunc([]string{g.Reported(), g.LastError, g.LastErrorCode}, pattern.MatchString)
 			return isReported && (known.applies == nil || known.applies(g))
 		}
 		configOf := func(g *verdict.Group) (brokerConfig, bool) {

@@ -279,6 +279,14 @@ func requestExamples() []example {
 			want:    "config message.max.bytes [a] step 1",
 		},
 		{
+			name: "a record that is too large, before another client's connection fails", find: failedRequests,
+			lab: oneBroker + natGroup, steps: []string{"{config: {broker1: {message.max.bytes: 50}}}", connectGroup},
+			observe: func(e *Evidence) {
+				e.Groups[0].LastErrorCode, e.Groups[0].LastError = "MESSAGE_TOO_LARGE", "closed by broker during ApiVersions (EOF)"
+			},
+			want: "config message.max.bytes [a] step 1",
+		},
+		{
 			name: "a byte rate", find: byteRateQuotas,
 			lab:     oneBroker + natGroup,
 			steps:   []string{"{quota: {client-id: a, producer_byte_rate: 1}}", connectGroup},
