@@ -108,10 +108,7 @@ func containerResources(s *container.Service) Resources {
 	}
 	r.readJVMOptions(s.Variables)
 	r.checkUnreadOfService(s)
-	r.checkUnreadOption("the command of service "+s.Name, s.Command)
-	if v := s.Variables["KAFKA_JVM_PERFORMANCE_OPTS"]; strings.HasPrefix(v.Value, container.PlaceholderStart) {
-		r.JVMOptionsErr = unknownLimit(v, v.Unknown).Err
-	}
+	r.checkPlaceholders(s.Variables)
 	runsKafkasScript := apacheImage.MatchString(s.Image.Value) && !nativeImage.MatchString(s.Image.Value)
 	if runsKafkasScript && !s.Built {
 		r.DefaultHeap = Limit{Value: 1 << 30, Source: "the default of Kafka's start script"}
@@ -194,7 +191,7 @@ func (r *Resources) noteOption(where, option string) {
 func (r *Resources) checkUnreadOption(where, text string) {
 	if found := capacityMention.FindString(text); found != "" {
 		r.JVMOptionsErr = fmt.Errorf("%s: the JVM's option %s cannot be read, and the result depends on it: "+
-			"write it with its value among the JVM's options", where, found)
+			"move it, with its value, to KAFKA_OPTS or to Strimzi's jvmOptions", where, found)
 	}
 }
 

@@ -138,6 +138,19 @@ func TestJVMOptionsThatCannotBeReadAreAnError(t *testing.T) {
 		kafkaResourceWith(template):                                     true,
 		composeWith("-Xmx1g -XX:MaxDirectMemorySize=${DIRECT:-1g}", ""): false,
 		withVariable(`KAFKA_OPTS: "-Dname=${NAME} -XX:+UseG1GC"`):       false,
+
+		withVariable("JDK_JAVA_OPTIONS: -XX:MaxDirectMemorySize=24m"):        true,
+		withVariable("EXTRA_ARGS: -XX:+UseZGC"):                              true,
+		withVariable("KAFKA_JMX_OPTS: -Xmn100m"):                             true,
+		withVariable(`KAFKA_LOG4J_OPTS: "${OPTIONS}"`):                       true,
+		withVariable(`KAFKA_OPTS: "${OPTIONS}"`):                             true,
+		withVariable(`KAFKA_OPTS: "-XX:+Use${COLLECTOR}GC"`):                 true,
+		withVariable(`KAFKA_JVM_PERFORMANCE_OPTS: "-server ${PERF}"`):        true,
+		composeWith("-Xmx1g ${MORE}", ""):                                    true,
+		composeWith("${HEAP}", ""):                                           false,
+		withVariable(`KAFKA_OPTS: "${OPTIONS:-}"`):                           false,
+		withVariable(`KAFKA_OPTS: "-XX:HeapDumpPath=${DIR}"`):                false,
+		withVariable(`KAFKA_JMX_OPTS: "-Djava.rmi.server.hostname=${HOST}"`): false,
 	} {
 		if err := readResources(t, text).JVMOptionsErr; (err != nil) != wantErr {
 			t.Errorf("error = %v, want one: %t, for:\n%s", err, wantErr, text)

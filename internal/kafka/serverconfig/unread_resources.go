@@ -36,7 +36,25 @@ func (r *Resources) checkUnreadOfService(s *container.Service) {
 	for _, name := range slices.Sorted(maps.Keys(s.Variables)) {
 		if v := s.Variables[name]; v.Value != "" && !slices.Contains(jvmVariables(), name) {
 			r.checkUnread(place(v), name+"="+v.Value)
+			r.checkUnreadOption(place(v), v.Value)
 		}
 	}
 	r.checkUnread("the command of service "+s.Name, s.Command)
+	r.checkUnreadOption("the command of service "+s.Name, s.Command)
+}
+
+// unknownOption matches a placeholder that stands for options of the JVM, or for the name of one.
+var unknownOption = regexp.MustCompile(`(\A|\s)["']?(-XX:[+-]?\w*)?` + regexp.QuoteMeta(container.PlaceholderStart))
+
+// checkPlaceholders makes the JVM's options unknown if a variable that reaches its command line has an unknown one.
+func (r *Resources) checkPlaceholders(variables map[string]container.Variable) {
+	others := []string{"JDK_JAVA_OPTIONS", "EXTRA_ARGS", "KAFKA_GC_LOG_OPTS", "KAFKA_JMX_OPTS", "KAFKA_LOG4J_OPTS"}
+	for _, name := range append(jvmVariables(), others...) {
+		v := variables[name]
+		isHeap := name == "KAFKA_HEAP_OPTS" && v.Value == container.Placeholder // that is an error of Heap
+		if !isHeap && unknownOption.MatchString(v.Value) {
+			r.JVMOptionsErr = fmt.Errorf("%w. Write the options in place of the placeholder, or set it in Compose's .env",
+				unknownLimit(v, v.Unknown).Err)
+		}
+	}
 }
