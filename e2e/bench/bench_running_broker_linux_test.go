@@ -133,6 +133,49 @@ func TestALoadThroughATunnelNeedsConsentOrTheBrokersProcess(t *testing.T) {
 	}
 	harness.Brokerlab(t, benchLine(tunnel, "--max", "5", "--pid", strconv.Itoa(b.Cmd.Process.Pid))...).Expect(t, 0)
 	harness.Brokerlab(t, "limits", "size", "--bootstrap-server", tunnel, "--yes").Expect(t, 2, "--pid")
+
+	harness.Brokerlab(t, benchLine(tunnel, "--max", "5")...).Expect(t, 2, "--pid")
+	if got := harness.Brokerlab(t, fleet...); strings.Contains(got.Stderr, "--pid") {
+		t.Errorf("fleet run names a flag that it does not have: %s", got.Stderr)
+	}
+	tunnelsPID := strconv.Itoa(os.Getpid())
+	line := benchLine(tunnel, "--max", "5", "--pid", tunnelsPID)
+	harness.Brokerlab(t, line...).Expect(t, 2, "--yes")
+	got := harness.Brokerlab(t, append(line, "--yes", "--format", "table")...)
+	got.Expect(t, 0)
+	if !strings.Contains(got.Stderr, tunnelsPID) || strings.Contains(got.Stdout, "none is set") {
+		t.Errorf("bench --yes = %+v, want the accepted risk, and no claim about the unknown listener's limits", got)
+	}
+}
+
+func TestABrokerThatIsFoundIsGuardedBesideOneThatIsNot(t *testing.T) {
+	t.Parallel()
+	servers := startTunnel(t, harness.StartBroker(t).Address("PLAINTEXT")) + "," + startWithDescriptors(t, "brokerlab", 400)
+	var bench harness.BenchResult
+	got := harness.Brokerlab(t, benchLine(servers, "--max", "1000", "--yes")...)
+	got.Expect(t, 0)
+	harness.Must(t, json.Unmarshal([]byte(got.Stdout), &bench))
+	if bench.Verdict.Kind != "target files" || len(bench.Target.Programs) != 0 {
+		t.Errorf("bench of %v = %+v, want it to stop short of the limit, and to measure no process", bench.Target.Programs, bench.Verdict)
+	}
+	harness.Brokerlab(t, append(startFleet(t), servers, "--connections", "1000", "--yes")...).Expect(t, 1, "file descriptor limit")
+}
+
+func TestALoadWithoutCredentialsIsToldWhereToGiveThem(t *testing.T) {
+	t.Parallel()
+	address := harness.StartBroker(t).Address("SASL_PLAINTEXT")
+	fleet := append(startFleet(t), address)
+	for flag, lines := range map[string][][]string{
+		"--command-config": {benchLine(address)},
+		"--brokers-config": {fleet, append(fleet, "--allow-eviction", "--behaviour", "produce", "--records-topic", "load")},
+	} {
+		for _, line := range lines {
+			got := harness.Brokerlab(t, line...)
+			if got.Code == 0 || !strings.Contains(got.Stderr, flag) || strings.Contains(got.Stderr, "--allow-eviction") {
+				t.Errorf("%v = %+v, want a failure that names only %s", line, got, flag)
+			}
+		}
+	}
 }
 
 func TestALoadThatCannotReadTheLimitsNeedsConsentToEvict(t *testing.T) {
@@ -158,7 +201,7 @@ func TestProducersWriteOnlyToATopicThatIsEmptyOrTheirOwn(t *testing.T) {
 			_, err = admin.CreateTopics(t.Context(), 2, 1, map[string]*string{"compression.type": new("gzip")}, "orders", "load")
 			harness.Must(t, err)
 			order := func(topic string, partition int32) {
-				record := &kgo.Record{Topic: topic, Partition: partition, Value: []byte("order-1")}
+				record := &kgo.Record{Topic: topic, Partition: partition, Value: []byte("order:created-1001")}
 				harness.Must(t, cl.ProduceSync(t.Context(), record).FirstErr())
 			}
 			records := func(topic string) int64 {
@@ -177,6 +220,7 @@ func TestProducersWriteOnlyToATopicThatIsEmptyOrTheirOwn(t *testing.T) {
 					}
 				}
 			}
+			produce("missing", 2)
 			order("orders", 1)
 			produce("orders", 2)
 			produce("load", 0) // it is empty for the benchmark, and has the benchmark's records for the fleet

@@ -91,7 +91,7 @@ func TestABenchWithWorkersNamesTheLimitAndChecksRequests(t *testing.T) {
 	if !r.Load.Remote || r.Load.Processes != 2 || len(r.Steps) != 2 || len(r.Steps[1].Workers) != 2 || r.Steps[1].Requests.Responses < 300 {
 		t.Errorf("saved %+v, want two steps of active clients in two workers", r)
 	}
-	r = b.run(t, 1, nil, "--steps", "20", "--behaviour", "produce", "--records-topic", "nosuch", "--assert", "connected=20")
+	r = b.run(t, 1, nil, "--steps", "20", "--behaviour", "metadata", "--records-topic", "nosuch", "--assert", "connected=20")
 	if r.Verdict.Kind != "request errors" || r.Steps[0].Requests.Errors < 20 {
 		t.Errorf("saved %+v, want an error for each client", r)
 	}

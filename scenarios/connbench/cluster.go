@@ -36,6 +36,9 @@ type Control interface {
 // ErrNoList is the error of [Control.List] for a target without KIP-1329's request.
 var ErrNoList = errors.New("the target has no request that lists its connections")
 
+// ErrNoAccess is wrapped by the error of a control that gets no response to a request that needs no permission.
+var ErrNoAccess = errors.New("cannot query the broker")
+
 // Cluster is a [Control] that uses one connection of a kgo client. The client must have the option [admin.Versions],
 // and the target as its first seed broker.
 type Cluster struct {
@@ -211,7 +214,7 @@ func brokersRequest() *kmsg.MetadataRequest {
 func (c *Cluster) nodeID(ctx context.Context) (int32, error) {
 	resp, err := brokersRequest().RequestWith(ctx, c.requestor())
 	if err != nil {
-		return 0, fmt.Errorf("identify the broker at %s: %w", c.Name, err)
+		return 0, fmt.Errorf("%w at %s: %w", ErrNoAccess, c.Name, err)
 	}
 	if resp.ClusterID != nil {
 		c.clusterID = *resp.ClusterID

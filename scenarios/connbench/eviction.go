@@ -48,6 +48,8 @@ func (r *run) checkEviction() error {
 		name := r.options.Targets[i].Name
 		facts := r.eviction[name]
 		switch limits := facts.limits; {
+		case errors.Is(facts.unread, ErrNoAccess):
+			return facts.unread
 		case limits == nil:
 			return fmt.Errorf("%w: the limits of %s are not known (%w). %s. Grant DESCRIBE_CONFIGS on the cluster",
 				ErrEviction, name, cmp.Or(facts.unread, errNotRequested), risk)

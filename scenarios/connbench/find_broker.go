@@ -33,14 +33,24 @@ func FindBroker(addr netip.AddrPort) (pid int, _ error) {
 		if !slices.Contains(files, socket) {
 			continue
 		}
-		command, _ := p.CmdLine() // empty if the process has ended
-		if proc.IsKafka(command, files) || isOwnBroker(p.PID, command) {
+		if IsBroker(p.PID) {
 			return p.PID, nil
 		}
 		reason = fmt.Errorf("process %d (%q) listens there, and is neither Apache Kafka nor brokerlab's broker",
 			p.PID, proc.PID(p.PID).Program())
 	}
 	return 0, reason
+}
+
+// IsBroker reports whether a process can be read, and is Apache Kafka or brokerlab's broker.
+func IsBroker(pid int) bool {
+	p, err := procfs.NewProc(pid)
+	if err != nil {
+		return false
+	}
+	command, _ := p.CmdLine()               // empty if the process has ended
+	files, _ := kernelsource.OpenFiles(pid) // none, if they cannot be read
+	return proc.IsKafka(command, files) || isOwnBroker(pid, command)
 }
 
 // listenerAt returns the socket that accepts connections to addr. As in Linux, one that is bound to the address takes

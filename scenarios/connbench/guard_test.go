@@ -6,8 +6,25 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
+
+func TestOnlyARecordThatNamesABrokerCountsAsOurs(t *testing.T) {
+	t.Parallel()
+	o := &Options{Targets: []Target{{Name: "kafka1:9092"}}}
+	for wantForeign, values := range map[bool][]string{
+		false: {"kafka1:9092-0", "kafka1:9093-17", "kafka2:9092-1", "localhost:1-1", "10.0.0.1:9094-1", "[::1]:9094-1"},
+		true:  {"", "order-1", "order:created-1001", "order:1001-7", "12:30-45", "a:b:1-1", "to kafka1:9092-1"},
+	} {
+		for _, value := range values {
+			if got := o.isForeignRecord(&kgo.Record{Value: []byte(value)}); got != wantForeign {
+				t.Errorf("isForeignRecord(%q) = %t", value, got)
+			}
+		}
+	}
+}
 
 func TestThePartsOfPlansAddUpToThem(t *testing.T) {
 	t.Parallel()

@@ -2,6 +2,7 @@ package connbench
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
@@ -14,22 +15,17 @@ import (
 // when it is too late. Targets without a PID are not checked.
 func CheckGuardable(targets []Target, connections int, tls bool) error {
 	o := Options{Targets: targets}
-	for i := range targets {
-		pid := targets[i].PID
-		if pid == 0 {
-			continue
+	var risks []error
+	for _, t := range o.firstOfEachProcess() {
+		if _, _, err := proc.PID(t.PID).Files(); err != nil {
+			risks = append(risks, err)
 		}
-		if _, _, err := proc.PID(pid).Files(); err != nil {
-			return err
+		if _, err := machine.FindMemoryCgroups(t.PID); err != nil {
+			risks = append(risks, fmt.Errorf("the memory limit of process %d is not known: %w", t.PID, err))
 		}
-		if _, err := machine.FindMemoryCgroups(pid); err != nil {
-			return fmt.Errorf("the memory limit of process %d is not known: %w", pid, err)
-		}
-		if err := checkHeap(pid, int(float64(connections)*o.shareOf(pid)), tls); err != nil {
-			return err
-		}
+		risks = append(risks, checkHeap(t.PID, int(float64(connections)*o.shareOf(t.PID)), tls))
 	}
-	return nil
+	return errors.Join(risks...)
 }
 
 func checkHeap(pid, connections int, tls bool) error {

@@ -150,13 +150,15 @@ func describeTargets(o *Options) TargetInfo {
 		Mechanism: o.Mechanism,
 		Configs:   hideSecrets(o.Configs),
 	}
+	// The cost of a connection is that of all processes together.
+	allKnown := !slices.ContainsFunc(o.Targets, func(t Target) bool { return t.PID == 0 })
 	for i := range o.Targets {
 		t := &o.Targets[i]
 		info.Servers = append(info.Servers, t.Name)
 		if t.Proxy != nil {
 			info.Proxies = append(info.Proxies, *t.Proxy)
 		}
-		if t.PID != 0 && !slices.Contains(info.PIDs, t.PID) {
+		if allKnown && !slices.Contains(info.PIDs, t.PID) {
 			info.PIDs = append(info.PIDs, t.PID)
 			info.Programs = append(info.Programs, proc.PID(t.PID).Program())
 		}

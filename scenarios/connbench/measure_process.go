@@ -20,9 +20,8 @@ type processWatch struct {
 // watchProcesses starts to watch the target's processes, and records their heap size and JVM options.
 func (r *run) watchProcesses() (stop func()) {
 	info := &r.result.Target
-	targets := r.options.Targets
-	for _, pid := range info.PIDs {
-		first := &targets[slices.IndexFunc(targets, func(t Target) bool { return t.PID == pid })]
+	for _, first := range r.options.firstOfEachProcess() {
+		pid := first.PID
 		w := processWatch{Watch: jvm.Open(pid), pid: pid, target: first.Name}
 		if first.OutputStart != nil {
 			w.IncludeOutput(*first.OutputStart)
@@ -46,6 +45,17 @@ func (r *run) watchProcesses() (stop func()) {
 	}
 }
 
+// firstOfEachProcess returns the first target of each process that is known.
+func (o *Options) firstOfEachProcess() (targets []*Target) {
+	for i := range o.Targets {
+		t := &o.Targets[i]
+		if t.PID != 0 && !slices.ContainsFunc(targets, func(earlier *Target) bool { return earlier.PID == t.PID }) {
+			targets = append(targets, t)
+		}
+	}
+	return targets
+}
+
 // outOfMemory says which of the target's processes has run out of memory, and how. It returns "" if none has. Any
 // goroutine may call it.
 func (r *run) outOfMemory() string {
@@ -62,7 +72,7 @@ func (r *run) hasMemory() bool { return r.outOfMemory() == "" && r.memoryGuard.s
 
 // targetExited reports whether one of the target's processes has ended.
 func (r *run) targetExited() bool {
-	return slices.ContainsFunc(r.result.Target.PIDs, func(pid int) bool { return proc.PID(pid).Exited() })
+	return slices.ContainsFunc(r.watches, func(w processWatch) bool { return proc.PID(w.pid).Exited() })
 }
 
 // targetFailed reports whether one of the target's processes has ended, or has no memory for more load.

@@ -131,6 +131,9 @@ func (r *Result) limitsText() string {
 		}
 		limits = append(limits, text)
 	}
+	if len(r.Target.Listeners) == 0 {
+		limits = append(limits, "those of the listener are not known")
+	}
 	return cmp.Or(strings.Join(limits, ", "), "none is set")
 }
 

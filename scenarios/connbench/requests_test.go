@@ -46,7 +46,9 @@ func TestEachActiveClientGetsAResponseInEachStep(t *testing.T) {
 
 func TestResponsesWithAnErrorEndTheRamp(t *testing.T) {
 	t.Parallel()
-	r := ran(t, producing(t)) // without the topic
+	o := producing(t)          // without the topic
+	o.Targets[0].Control = nil // which would notice that
+	r := ran(t, o)
 	if r.Verdict.Kind != EndRequests || len(r.Steps) != 1 || r.Steps[0].Requests.ByError["UNKNOWN_TOPIC_OR_PARTITION"] < 5 {
 		t.Errorf("verdict %+v after %+v, want the errors of the first step", r.Verdict, r.Steps)
 	}

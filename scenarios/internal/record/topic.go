@@ -22,8 +22,8 @@ type Topic struct {
 	Leader  func(node int32) kmsg.Requestor
 }
 
-// Search is the result of [Topic.SearchEnds]. The zero value stands for a topic that is empty or does not exist.
-type Search struct{ HasRecords, Found bool }
+// Search is the result of [Topic.SearchEnds]. The zero value stands for an empty topic.
+type Search struct{ NoTopic, HasRecords, Found bool }
 
 var errNoPartition = errors.New("the response has no result for the partition")
 
@@ -58,7 +58,7 @@ func (t Topic) search(ctx context.Context, matches func(*kgo.Record) bool) (s Se
 	}
 	topic := &resp.Topics[0]
 	if topic.ErrorCode == kerr.UnknownTopicOrPartition.Code {
-		return s, nil
+		return Search{NoTopic: true}, nil
 	}
 	for i := range topic.Partitions {
 		p := &topic.Partitions[i]

@@ -97,7 +97,7 @@ func (o *benchTarget) notStarted(err error) error {
 	if o.Servers != "" && errors.Is(err, connbench.ErrWrongProcess) {
 		return cli.Usage("--pid: " + err.Error())
 	}
-	return explainRefusal(err)
+	return explainRefusal(err, "--command-config")
 }
 
 // loadTarget holds the benchmark options for a target, and the resources that were opened to reach it.
@@ -148,7 +148,7 @@ func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *loadTarge
 		return err
 	}
 	running := &runningServers{
-		names: servers, pids: o.pids, confirmed: confirmed, sizing: o.sizing,
+		names: servers, pids: o.pids, hasPIDFlag: true, confirmed: confirmed, sizing: o.sizing,
 		connections: maxConnections, tls: config.Security.TLS != nil, topic: o.produceTopic,
 	}
 	targets, err := running.locate(ctx, env)

@@ -22,11 +22,12 @@ func (g *evictionGuard) addFlags(c *cobra.Command) {
 
 func (g *evictionGuard) apply(env cli.Env, o *connbench.Options) {
 	o.RefuseEviction = !g.allow
-	o.Warn = func(text string) {
-		if cli.IsTerminal(env.Stderr) {
-			fmt.Fprint(env.Stderr, "\r\x1b[K") // the progress line
-		}
+	o.Warn = func(text string) { warn(env, text) }
+}
 
-		fmt.Fprintln(env.Stderr, textfmt.Fold("brokerlab: warning: "+textfmt.Printable(text), textfmt.TableWidth))
+func warn(env cli.Env, text string) {
+	if cli.IsTerminal(env.Stderr) {
+		fmt.Fprint(env.Stderr, "\r\x1b[K") // the progress line
 	}
+	fmt.Fprintln(env.Stderr, textfmt.Fold("brokerlab: warning: "+textfmt.Printable(text), textfmt.TableWidth))
 }

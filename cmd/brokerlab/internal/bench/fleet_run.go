@@ -64,7 +64,7 @@ that could make a broker disconnect its other clients, or that cannot tell, need
 
 Use test brokers. On loopback, the run finds each broker's process, and stops short of its file descriptor limit and of its
 container's memory limit. Any other broker, and a heap that may be too small, need --yes or a confirmation. Producers write
-only to a --records-topic that is empty or has the records of earlier runs.
+only to a --records-topic that exists, and is empty or has the records of earlier runs.
 
 Exit status: 0 every client connected and stayed connected; 1 some did not, an assignment was lost, or a guard ended
 the run; 2 the run could not start.`,
@@ -141,7 +141,7 @@ func (o *fleetRunOptions) buildPlan(ctx context.Context, env cli.Env, progress *
 	o.eviction.apply(env, brokers.options)
 	brokers.options.Clients = *o.clientBehaviour()
 	o.guard, err = connbench.NewGuard(ctx, brokers.options)
-	return plan, explainRefusal(err)
+	return plan, explainRefusal(err, "--brokers-config")
 }
 
 func (o *fleetRunOptions) run(ctx context.Context, env cli.Env) error {

@@ -3,7 +3,6 @@
 package bench
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
@@ -21,9 +21,10 @@ const yesHelp = "skip the confirmation for a broker that is not on loopback, can
 
 // runningServers are the brokers outside a lab that a command is about to load.
 type runningServers struct {
-	names     []string // host:port
-	pids      []int    // of --pid: none, one, or one for each server
-	confirmed bool
+	names      []string // host:port
+	pids       []int    // of --pid: none, one, or one for each server
+	hasPIDFlag bool
+	confirmed  bool // by --yes
 	// sizing is set for limits size. It has no result without the broker's process, and fits its load to the heap.
 	sizing bool
 
@@ -65,10 +66,9 @@ func (s *runningServers) locate(ctx context.Context, env cli.Env) ([]connbench.T
 			return nil, fmt.Errorf("connect to %s: %w", name, err)
 		}
 	}
-	switch {
-	case len(s.pids) > 0:
-		err = s.useGivenProcesses(targets)
-	case remote == "":
+	if len(s.pids) > 0 {
+		err = s.useGivenProcesses(env, targets)
+	} else {
 		err = s.findProcesses(env, targets)
 	}
 	if err != nil {
@@ -104,7 +104,7 @@ func needsPID(why string) error {
 	return cli.Usage(why + ". Give --pid: the broker process whose memory is measured")
 }
 
-func (s *runningServers) useGivenProcesses(targets []connbench.Target) error {
+func (s *runningServers) useGivenProcesses(env cli.Env, targets []connbench.Target) error {
 	for i := range targets {
 		pid := s.pids[min(i, len(s.pids)-1)] // a single PID applies to all servers
 		if listens, err := kernelsource.HoldsListener(pid); err == nil && !listens {
@@ -112,29 +112,46 @@ func (s *runningServers) useGivenProcesses(targets []connbench.Target) error {
 				"not its start script or wrapper", pid))
 		}
 		targets[i].PID = pid
+		if connbench.IsBroker(pid) {
+			continue
+		}
+		why := fmt.Sprintf("process %d (%q) is not recognized as Apache Kafka or brokerlab's broker, and may only "+
+			"forward %s", pid, proc.PID(pid).Program(), targets[i].Name)
+		if err := s.confirmNoProcess(env, why); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// findProcesses gives all targets their process, or none: the cost of a connection is that of all processes together.
+// findProcesses gives each target on loopback its process.
 func (s *runningServers) findProcesses(env cli.Env, targets []connbench.Target) error {
-	pids := make([]int, len(targets))
 	for i := range targets {
+		t := &targets[i]
+		if !t.Addr.Addr().IsLoopback() {
+			continue
+		}
 		var err error
-		pids[i], err = connbench.FindBroker(targets[i].Addr)
+		t.PID, err = connbench.FindBroker(t.Addr)
 		if err == nil {
 			continue
 		}
-		why := fmt.Sprintf("the broker's process at %s was not found: %v", targets[i].Name, err)
+		why := fmt.Sprintf("the broker's process at %s was not found: %v", t.Name, err)
 		if s.sizing {
 			return needsPID(why)
 		}
-		return s.confirm(env, s.unguarded(why))
-	}
-	for i, pid := range pids {
-		targets[i].PID = pid
+		if err = s.confirmNoProcess(env, why); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+func (s *runningServers) confirmNoProcess(env cli.Env, why string) error {
+	if s.hasPIDFlag {
+		why += ". To guard the broker, give --pid with its process"
+	}
+	return s.confirm(env, s.unguarded(why))
 }
 
 func (s *runningServers) confirmUnguarded(env cli.Env, targets []connbench.Target) error {
@@ -143,19 +160,20 @@ func (s *runningServers) confirmUnguarded(env cli.Env, targets []connbench.Targe
 		connections = 0
 	}
 	if err := connbench.CheckGuardable(targets, connections, s.tls); err != nil {
-		return s.confirm(env, s.unguarded(err.Error()))
+		return s.confirm(env, s.unguarded(strings.ReplaceAll(err.Error(), "\n", "; ")))
 	}
 	return nil
 }
 
 func (s *runningServers) unguarded(why string) string {
-	return fmt.Sprintf("%s. The broker would get %s, and could run out of file descriptors or memory", why, s.load())
+	return fmt.Sprintf("%s. As it is, the broker would get %s, and could run out of file descriptors or memory",
+		why, s.load())
 }
 
-// confirm asks the user to accept a risk, unless --yes was given or an earlier question was answered. Without a
-// terminal it fails instead.
+// confirm asks the user to accept a risk. With --yes it only prints the risk, and without a terminal it fails.
 func (s *runningServers) confirm(env cli.Env, risk string) error {
 	if s.confirmed {
+		warn(env, "accepted with --yes: "+risk)
 		return nil
 	}
 	if !cli.IsTerminal(env.Stderr) {
@@ -164,21 +182,24 @@ func (s *runningServers) confirm(env cli.Env, risk string) error {
 	if _, err := fmt.Fprintf(env.Stderr, "%s. Continue? [y/N] ", risk); err != nil {
 		return err
 	}
-	answer, err := bufio.NewReader(env.Stdin).ReadString('\n')
-	s.confirmed = err == nil && strings.EqualFold(strings.TrimSpace(answer), "y")
-	if !s.confirmed {
+	var answer string
+	if _, err := fmt.Fscanln(env.Stdin, &answer); err != nil || !strings.EqualFold(answer, "y") {
 		return errors.New("not started")
 	}
 	return nil
 }
 
-// explainRefusal adds the remedy to the refusal of a load, and returns other errors as they are.
-func explainRefusal(err error) error {
+// explainRefusal adds the remedy to the refusal of a load, and returns other errors as they are. configFlag names
+// the file with the clients' settings.
+func explainRefusal(err error, configFlag string) error {
+	const create = "Create an empty topic with kafka-topics.sh --create, and name it with --records-topic"
 	switch {
+	case errors.Is(err, connbench.ErrNoAccess):
+		return cli.NotRun(fmt.Errorf("not started: %w. Give the listener's TLS and SASL settings with %s", err, configFlag))
 	case errors.Is(err, connbench.ErrEviction):
 		return cli.NotRun(fmt.Errorf("not started: %w, or give --allow-eviction", err))
-	case errors.Is(err, connbench.ErrForeignTopic):
-		return cli.NotRun(fmt.Errorf("not started: %w. Name an empty topic with --records-topic", err))
+	case errors.Is(err, connbench.ErrForeignTopic), errors.Is(err, connbench.ErrNoTopic):
+		return cli.NotRun(fmt.Errorf("not started: %w. %s", err, create))
 	}
 	return err
 }

@@ -42,6 +42,17 @@ func openPTY(t *testing.T) (screen, tty *os.File) {
 	return screen, tty
 }
 
+func TestALoadAsksAboutEachRisk(t *testing.T) {
+	t.Parallel()
+	servers := startOtherVendor(t).Addr() + "," + startOtherVendor(t).Addr() // neither process is a known broker
+	line := strings.Fields("brokerlab fleet run --topic fleet --wait 1s --bootstrap-server " + servers + " --brokers " + servers)
+	screen, tty := openPTY(t)
+	var shown lineBuffer
+	go func() { _, _ = io.Copy(&shown, screen) }()
+	Run(t.Context(), line, cli.Env{Stdin: strings.NewReader("y\nn\n"), Stdout: io.Discard, Stderr: tty})
+	testenv.Eventually(t, "two questions", func() bool { return strings.Count(strings.Join(shown.lines(), ""), "[y/N]") == 2 })
+}
+
 // watchOnScreen runs a watch command in a terminal of 100x30 until a screen has all of want, presses q, and returns that screen's lines.
 // Every screen must fit.
 func watchOnScreen(t *testing.T, args string, want ...string) []string {

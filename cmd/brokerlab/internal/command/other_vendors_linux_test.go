@@ -69,7 +69,7 @@ func clusterCommands() map[string][]string {
 		"brokerlab kernel watch":         {"--count 2 --interval 10ms"},
 		"brokerlab lab init":             {""},
 		"brokerlab limits show":          {""},
-		"brokerlab limits size":          {"--memory 8GiB --connections 20 --settle 10ms --pid PID OVER_TLS"},
+		"brokerlab limits size":          {"--memory 8GiB --connections 20 --settle 10ms --pid PID --yes OVER_TLS"},
 		"brokerlab limits watch":         {"--count 2 --interval 10ms"},
 		"brokerlab ui":                   {"--interval 100ms --listen 127.0.0.1:0 UNTIL_STOPPED"},
 		"kafka-acls.sh":                  {"--list"},
