@@ -195,7 +195,7 @@ func explainRefusal(err error, configFlag string) error {
 	const create = "Create an empty topic with kafka-topics.sh --create, and name it with --records-topic"
 	switch {
 	case errors.Is(err, connbench.ErrNoAccess):
-		return cli.NotRun(fmt.Errorf("not started: %w. Give the listener's TLS and SASL settings with %s", err, configFlag))
+		return cli.NotRun(fmt.Errorf("not started: %w\nGive the listener's TLS and SASL settings with %s", err, configFlag))
 	case errors.Is(err, connbench.ErrEviction):
 		return cli.NotRun(fmt.Errorf("not started: %w, or give --allow-eviction", err))
 	case errors.Is(err, connbench.ErrForeignTopic), errors.Is(err, connbench.ErrNoTopic):
