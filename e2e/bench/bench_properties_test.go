@@ -78,7 +78,8 @@ func TestABenchKeepsToTheDescriptorsAndTheMemoryOfAFile(t *testing.T) {
 		var got harness.BenchResult
 		file := harness.WriteFile(t, t.TempDir(), "compose.yaml", service)
 		args := strings.Fields("bench connections --target brokerlab --steps 400 --settle 0 --timeout 1m --properties")
-		return harness.DecodeRun(t, &got, append(args, file)...), got
+		status := harness.DecodeRun(t, &got, append(args, file)...)
+		return status, got
 	}
 	if status, got := bench(harness.LimitedComposeService); status != 0 || got.Verdict.Kind != "max" {
 		t.Errorf("bench with room = exit %d with %+v, want all clients up", status, got.Verdict)

@@ -246,7 +246,11 @@ func (o *fleetRunOptions) runPlan(ctx context.Context, options crew.Options, pla
 		return nil, err
 	}
 	defer workers.Close() //nolint:errcheck,contextcheck // a worker that does not exit is reported as lost; Close has its own timeout
-	if err = workers.CheckCredentials(plan.Groups); err != nil {
+	err = o.guard.CheckWorkers(workers, workerNames)
+	if err == nil { // only then may a worker connect to the brokers' addresses
+		err = workers.CheckCredentials(plan.Groups)
+	}
+	if err != nil {
 		return nil, err
 	}
 	plans := crew.Split(plan, assignments)
@@ -258,9 +262,6 @@ func (o *fleetRunOptions) runPlan(ctx context.Context, options crew.Options, pla
 				result.Problems = append(result.Problems, e.Error())
 			}
 		}
-	}
-	if err = o.guard.CheckWorkers(workers, workerNames); err != nil {
-		return nil, err
 	}
 	showProgress := func(total fleet.Progress) {
 		progress.Set(fmt.Sprintf("%d of %d clients connected, %d failed", total.Up, o.connections, total.Failed))

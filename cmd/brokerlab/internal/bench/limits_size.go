@@ -218,7 +218,8 @@ func (o *limitsSizeOptions) measureRunning(ctx context.Context, env cli.Env) ([]
 		return nil, needsTLS(fmt.Sprintf("the target's protocol is %s: use an SSL or SASL_SSL listener", options.Protocol))
 	}
 	if o.Servers != "" {
-		if err = o.useCgroupLimit(options.Targets[0].PID); err != nil {
+		err = o.useCgroupLimit(options.Targets[0].PID)
+		if err != nil {
 			return nil, err
 		}
 	}
