@@ -55,7 +55,7 @@ func (b *Broker) connectRemoteEngine(ctx context.Context) (clusterID string, err
 		},
 	})
 	if err != nil {
-		return "", fmt.Errorf("open topics: %w", err)
+		return "", fmt.Errorf("%s: %w", engineServersKey, err)
 	}
 	if b.isProxy() && b.cfg.sharesLoginByDefault() {
 		return "", errSharedLogin

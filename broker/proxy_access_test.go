@@ -143,6 +143,7 @@ func TestTheDefaultListenerDoesNotShareAProxysLogin(t *testing.T) {
 
 func TestAProxyDoesNotStartIfKafkasACLsOpenItsMetadataTopics(t *testing.T) {
 	t.Parallel()
+	const log = " Topic " + broker.DefaultMetadataTopic + "~"
 	for acls, remedy := range map[string]string{
 		"":                       "",
 		"allow ALL Topic orders": "",
@@ -151,7 +152,11 @@ func TestAProxyDoesNotStartIfKafkasACLsOpenItsMetadataTopics(t *testing.T) {
 		"allow ALL Topic " + broker.DefaultMetadataTopic + "~": "",
 		"allow ALL Topic *; " + denyMetadataTopics:             "",
 		"allow READ Topic *; deny READ Topic __~":              "",
+		"allow ALL Topic *; allow ALL" + log:                   "", // a proxy that is no super user
 
+		"allow ALL" + log + " *":                                           denyCommand,
+		"allow ALL Topic * bob; allow ALL" + log:                           denyCommand,
+		"allow ALL Topic *; allow READ" + log:                              denyCommand,
 		"allow READ Topic *":                                               denyCommand,
 		"allow WRITE Topic __~":                                            denyCommand,
 		"allow ALL Topic *; deny READ Topic __~":                           denyCommand,

@@ -38,11 +38,14 @@ func (l *topicLog) checkExposure(ctx context.Context) error {
 	if err != nil || finding == "" {
 		return err
 	}
-	return permanentError{fmt.Errorf(`the proxy's SCRAM users and ACLs are exposed:
+	return permanentError{fmt.Errorf(`the proxy's SCRAM users and ACLs may be exposed:
 %s.
-Make sure that all proxy brokers are in Kafka's super.users, and deny everybody else:
-  brokerlab acls --bootstrap-server KAFKA --add --deny-principal 'User:*' --operation All \
-    --topic %s --resource-pattern-type prefixed`, finding, l.topic)}
+If all proxy brokers are in Kafka's super.users, deny everybody else:
+  brokerlab acls --bootstrap-server KAFKA --command-config FILE --add --operation All \
+    --topic %s --resource-pattern-type prefixed --deny-principal 'User:*'
+Otherwise that would lock them out. Run it with --allow-principal for each proxy's principal
+instead, and with --deny-principal for each other principal whose ACLs cover these topics.
+Remove any ACL that allows them to User:*`, finding, l.topic)}
 }
 
 // checkTopicName refuses to create a log in Kafka under a name that other proxy brokers do not hide. An existing log
@@ -86,10 +89,8 @@ func (l *topicLog) findOpenAccess(ctx context.Context) (finding string, err erro
 			withoutACL = topic
 		}
 		for _, b := range covering {
-			// An ACL that names these topics is there on purpose, for example for a proxy that is no super user.
-			isOnPurpose := strings.HasPrefix(b.Name, l.topic) || strings.HasPrefix(b.Name, l.remote.HiddenPrefix)
-			if !isOnPurpose && opensTopic(b, covering) {
-				return fmt.Sprintf("the ACL for %s on topic %q also covers %s", b.Principal, b.Name, topic), nil
+			if !l.isOnPurpose(b, covering) && opensTopic(b, covering) {
+				return fmt.Sprintf("the ACL for %s on topic %q covers %s", b.Principal, b.Name, topic), nil
 			}
 		}
 	}
@@ -100,7 +101,20 @@ func (l *topicLog) findOpenAccess(ctx context.Context) (finding string, err erro
 	if err != nil || !mayAllow {
 		return "", err
 	}
-	return fmt.Sprintf("Kafka sets %s, and no ACL covers %s", allowEveryoneKey, withoutACL), nil
+	return fmt.Sprintf("Kafka sets %s and hides its value,\nand no ACL covers %s",
+		allowEveryoneKey, withoutACL), nil
+}
+
+// isOnPurpose reports whether grant is meant for the log's topics, as for a proxy that is no super user: it names them,
+// or an ACL that names them allows its principal everything. A grant to everybody never is.
+func (l *topicLog) isOnPurpose(grant acl.Binding, covering []acl.Binding) bool {
+	namesLog := func(b acl.Binding) bool {
+		return strings.HasPrefix(b.Name, l.topic) || strings.HasPrefix(b.Name, l.remote.HiddenPrefix)
+	}
+	allowsAll := func(b acl.Binding) bool {
+		return namesLog(b) && b.Principal == grant.Principal && b.Permission == acl.Allow && b.Operation == acl.All
+	}
+	return grant.Principal != acl.Everybody && (namesLog(grant) || slices.ContainsFunc(covering, allowsAll))
 }
 
 // opensTopic reports whether grant lets a client read, change or delete a topic, given all ACLs that cover the topic.
