@@ -24,6 +24,8 @@ type Client struct {
 	lease  lease // guarded by pool.mu
 	// the open share sessions, by group and member ID; needs no lock, because only the request in flight uses it
 	shareSessions map[string]struct{}
+	// the share session whose last fetch was empty, or ""; needs no lock either
+	idleShareSession string
 }
 
 // SetClientID sets the client ID for later requests. It must not be called while any request other than a Produce is in
@@ -111,7 +113,7 @@ func (c *Client) start(req kmsg.Request, relay link.Relay, done func(kmsg.Respon
 		go done(nil, err)
 		return
 	}
-	done = e.journalGroups(req, done)
+	done = c.journalGroups(req, done)
 	plan.relay = relay
 	c.forward(conn, req, plan, originalDone, func(resp kmsg.Response, err error) {
 		if err == nil {

@@ -13,17 +13,16 @@ import (
 
 // journalGroups returns a callback that replaces done. Before it calls done, it saves the changes to groups that kfake
 // saves only at a clean stop: deletions, and the start offsets of share groups.
-func (e *Engine) journalGroups(req kmsg.Request, done func(kmsg.Response, error)) func(kmsg.Response, error) {
+func (c *Client) journalGroups(req kmsg.Request, done func(kmsg.Response, error)) func(kmsg.Response, error) {
+	e := c.engine
 	shareGroup, isShareRequest := changedShareGroup(req)
 	_, isDeletion := req.(*kmsg.DeleteGroupsRequest)
 	if e.dir == nil || !isShareRequest && !isDeletion {
 		return done
 	}
-	return func(resp kmsg.Response, err error) {
-		if err != nil {
-			done(nil, err)
-			return
-		}
+	save := func(resp kmsg.Response) {
+		defer c.recoverPanic(req, nil, done)
+		var err error
 		if deleted, ok := resp.(*kmsg.DeleteGroupsResponse); ok {
 			err = e.saveDeletedGroups(deleted)
 		} else {
@@ -35,6 +34,26 @@ func (e *Engine) journalGroups(req kmsg.Request, done func(kmsg.Response, error)
 		}
 		done(resp, nil)
 	}
+	return func(resp kmsg.Response, err error) {
+		if err != nil || c.staysIdle(req, resp) {
+			done(resp, err)
+			return
+		}
+		go save(resp) // a callback must not block
+	}
+}
+
+// staysIdle reports whether a ShareFetch and the one before it in its session both named and returned no partition. The
+// first such fetch can still give a start offset to a partition that full fetches have passed over.
+func (c *Client) staysIdle(req kmsg.Request, resp kmsg.Response) bool {
+	last := c.idleShareSession
+	c.idleShareSession = ""
+	fetch, _ := req.(*kmsg.ShareFetchRequest)
+	fetched, ok := resp.(*kmsg.ShareFetchResponse)
+	if ok && len(fetch.Topics)+len(fetched.Topics) == 0 {
+		c.idleShareSession = link.Deref(fetch.GroupID) + "\x00" + link.Deref(fetch.MemberID)
+	}
+	return last != "" && last == c.idleShareSession
 }
 
 // changedShareGroup returns the share group whose start offsets a request can change.
@@ -56,11 +75,16 @@ func changedShareGroup(req kmsg.Request) (group string, ok bool) {
 func (e *Engine) saveDeletedGroups(resp *kmsg.DeleteGroupsResponse) error {
 	var groups []string
 	for i := range resp.Groups {
-		if g := &resp.Groups[i]; g.ErrorCode == 0 {
-			groups = append(groups, g.Group)
-			if err := e.saveShareStarts(g.Group); err != nil {
-				return err
-			}
+		g := &resp.Groups[i]
+		if g.ErrorCode != 0 {
+			continue
+		}
+		groups = append(groups, g.Group)
+		if !e.dir.ShareStarts.Has(g.Group) {
+			continue
+		}
+		if err := e.saveShareStarts(g.Group); err != nil {
+			return err
 		}
 	}
 	if len(groups) == 0 {

@@ -109,3 +109,29 @@ func TestAShareGroupSkipsNoRecordAfterAKill(t *testing.T) {
 		t.Errorf("a new group with the name of a deleted one acquired %+v, want nothing", p.AcquiredRecords)
 	}
 }
+
+func TestOnlyARepeatedEmptyShareFetchSavesNothing(t *testing.T) {
+	t.Parallel()
+	empty, other := &kmsg.ShareFetchRequest{MemberID: new("a")}, &kmsg.ShareFetchRequest{MemberID: new("b")}
+	acknowledging := &kmsg.ShareFetchRequest{MemberID: new("a"), Topics: make([]kmsg.ShareFetchRequestTopic, 1)}
+	nothing, records := &kmsg.ShareFetchResponse{}, &kmsg.ShareFetchResponse{Topics: make([]kmsg.ShareFetchResponseTopic, 1)}
+	var c Client
+	for i, step := range []struct {
+		req  kmsg.Request
+		resp kmsg.Response
+		want bool
+	}{
+		{empty, nothing, false},
+		{empty, nothing, true},
+		{empty, records, false},
+		{empty, nothing, false},
+		{acknowledging, nothing, false},
+		{empty, nothing, false},
+		{other, nothing, false},
+		{&kmsg.ShareAcknowledgeRequest{}, &kmsg.ShareAcknowledgeResponse{}, false},
+	} {
+		if got := c.staysIdle(step.req, step.resp); got != step.want {
+			t.Errorf("staysIdle() at step %d = %t, want %t", i, got, step.want)
+		}
+	}
+}

@@ -9,9 +9,8 @@ import (
 // DeletedGroups records when each group was deleted since the start, because kfake saves that only at a clean stop. It
 // is safe for concurrent use.
 type DeletedGroups struct {
-	path string
-
 	mu     sync.Mutex
+	log    mapLog
 	millis map[string]int64 // by group ID
 }
 
@@ -21,10 +20,12 @@ func (g *DeletedGroups) Add(groups []string) error {
 	nextMillisecond := time.After(time.Millisecond)
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	changed := map[string]int64{}
 	for _, group := range groups {
 		g.millis[group] = max(g.millis[group], now)
+		changed[group] = g.millis[group]
 	}
-	err := WriteJSON(g.path, g.millis)
+	err := g.log.save(changed, g.millis)
 	<-nextMillisecond
 	return err
 }
@@ -33,7 +34,8 @@ func (g *DeletedGroups) Add(groups []string) error {
 // deleted. Such a group is then empty, and expires.
 func (d *Dir) deleteOffsetsOfDeletedGroups() error {
 	var deletedAt map[string]int64
-	if err := ReadJSON(d.file(deletedGroupsFile), &deletedAt); err != nil || len(deletedAt) == 0 {
+	log := mapLog{path: d.file(deletedGroupsFile)}
+	if err := log.read(&deletedAt); err != nil || len(deletedAt) == 0 {
 		return err
 	}
 	entries, _, _, err := readStateLog(d.file(groupsFile))

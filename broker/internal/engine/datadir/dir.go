@@ -18,8 +18,8 @@ const (
 	cleanFile         = "engine.clean" // exists from a clean stop until the next start
 	startsFile        = "engine.log_starts.json"
 	transactionsDir   = "engine.transactions"
-	deletedGroupsFile = "engine.deleted_groups.json"
-	shareStartsFile   = "engine.share_starts.json"
+	deletedGroupsFile = "engine.deleted_groups.log"
+	shareStartsFile   = "engine.share_starts.log"
 	metaFile          = "meta.json"
 	topicsFile        = "topics.json"
 	windowsFile       = "seq_windows.json"
@@ -53,8 +53,8 @@ type Dir struct {
 
 // Open locks a data directory, which it creates if necessary, and prepares it for kfake: after an unclean stop it
 // repairs the files. The directory must have passed [CheckVersion]. If it belongs to another cluster, Open fails and
-// changes no data. If durable is set, every write to the transaction journal is synced, so that it survives a power
-// failure.
+// changes no data. If durable is set, every write to the journals of transactions and groups is synced, so that it
+// survives a power failure.
 func Open(path, clusterID string, durable bool, log *slog.Logger) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o750); err != nil {
 		return nil, fmt.Errorf("create data directory: %w", err)
@@ -123,8 +123,10 @@ func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 			return fmt.Errorf("partition %s-%d: %w", p.topic, p.id.Partition, err)
 		}
 	}
-	d.DeletedGroups = &DeletedGroups{path: d.file(deletedGroupsFile), millis: map[string]int64{}}
-	if err := errors.Join(removeIfExists(d.DeletedGroups.path), d.readShareStarts(partitions)); err != nil {
+	d.DeletedGroups = &DeletedGroups{
+		log: mapLog{path: d.file(deletedGroupsFile), durable: durable}, millis: map[string]int64{},
+	}
+	if err := errors.Join(removeIfExists(d.file(deletedGroupsFile)), d.readShareStarts(partitions, durable)); err != nil {
 		return err
 	}
 	return d.shortenLongStrings(log)

@@ -3,6 +3,7 @@ package datadir
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"slices"
 	"sync"
 )
@@ -17,9 +18,8 @@ type ShareStart struct {
 // ShareStarts saves the start offsets of share groups, which kfake saves only at a clean stop. Without them, a group
 // would begin again at the end of each log after a kill, and skip records. It is safe for concurrent use.
 type ShareStarts struct {
-	path string
-
 	mu      sync.Mutex
+	log     mapLog
 	byGroup map[string][]ShareStart // as in the file
 }
 
@@ -40,10 +40,17 @@ func (s *ShareStarts) Update(group string, read func() ([]ShareStart, error)) er
 		return nil
 	}
 	s.set(group, starts)
-	if err = WriteJSON(s.path, s.byGroup); err != nil {
+	if err = s.log.save(map[string][]ShareStart{group: starts}, s.byGroup); err != nil {
 		s.set(group, saved)
 	}
 	return err
+}
+
+// Has reports whether a group has saved start offsets.
+func (s *ShareStarts) Has(group string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.byGroup[group]) > 0
 }
 
 func (s *ShareStarts) set(group string, starts []ShareStart) {
@@ -67,23 +74,26 @@ type sessionSharePartition struct {
 
 // readShareStarts reconciles the saved start offsets with kfake's session file. That file exists from a clean stop until
 // kfake has loaded it, and is then the newer one. Otherwise it is written from the saved offsets.
-func (d *Dir) readShareStarts(partitions []*partition) error {
-	d.ShareStarts = &ShareStarts{path: d.file(shareStartsFile), byGroup: map[string][]ShareStart{}}
+func (d *Dir) readShareStarts(partitions []*partition, durable bool) error {
+	s := &ShareStarts{log: mapLog{path: d.file(shareStartsFile), durable: durable}, byGroup: map[string][]ShareStart{}}
+	d.ShareStarts = s
 	var session map[string]json.RawMessage
 	if ReadJSON(d.file(sessionFile), &session) == nil && session != nil {
-		return d.ShareStarts.adopt(session[shareGroupsKey], partitions)
+		return s.adopt(session[shareGroupsKey], partitions)
 	}
-	if err := ReadJSON(d.ShareStarts.path, &d.ShareStarts.byGroup); err != nil || len(d.ShareStarts.byGroup) == 0 {
+	err := s.log.read(&s.byGroup)
+	maps.DeleteFunc(s.byGroup, func(_ string, starts []ShareStart) bool { return len(starts) == 0 })
+	if err != nil || len(s.byGroup) == 0 {
 		return err
 	}
-	return WriteJSON(d.file(sessionFile), map[string]any{shareGroupsKey: d.ShareStarts.sessionGroups(partitions)})
+	return WriteJSON(d.file(sessionFile), map[string]any{shareGroupsKey: s.sessionGroups(partitions)})
 }
 
 // adopt replaces the saved start offsets with those of the session file's share groups.
 func (s *ShareStarts) adopt(sessionGroups json.RawMessage, partitions []*partition) error {
 	var groups map[string]sessionShareGroup
 	if json.Unmarshal(sessionGroups, &groups) != nil {
-		return removeIfExists(s.path) // the session has no share groups
+		return removeIfExists(s.log.path) // the session has no share groups
 	}
 	for name, group := range groups {
 		for _, p := range partitions {
@@ -92,7 +102,7 @@ func (s *ShareStarts) adopt(sessionGroups json.RawMessage, partitions []*partiti
 			}
 		}
 	}
-	return WriteJSON(s.path, s.byGroup)
+	return s.log.replace(s.byGroup)
 }
 
 // sessionGroups returns the saved start offsets in the form of the session file, without those of deleted topics.
