@@ -3,6 +3,7 @@ package acls
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -185,23 +186,31 @@ func (o *importOptions) checkLockout(ctx context.Context, cl *target.Cluster, ch
 	if _, change.Administrator, err = o.Client(io.Discard); err != nil { // Open has printed the warnings
 		return err
 	}
-	var lockout *acllockout.Lockout
+	var lockouts []*acllockout.Lockout
 	err = cl.Call(ctx, func(ctx context.Context) (findErr error) {
-		lockout, findErr = acllockout.Find(ctx, cl.Kgo, change)
+		lockouts, findErr = acllockout.Find(ctx, cl.Kgo, change)
 		return findErr
 	})
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot rule out a lockout: %w\nTo import anyway, add --allow-lockout", err)
-	case lockout == nil:
+	case len(lockouts) == 0:
 		return nil
 	}
-	remedy := "Change the ACLs so that this permission stays"
-	if len(lockout.Unknown) > 0 {
-		remedy = "The cluster does not show " + strings.Join(lockout.Unknown, " and ") + ". Give the brokers' settings with --properties or --set"
+	lines := []string{"no ACL is imported, because of a possible lockout:"}
+	var unknown []string
+	for _, l := range lockouts {
+		lines = append(lines, textfmt.Wrap(textfmt.Printable(l.Text)+":", "  ", "  ", textfmt.HelpWidth),
+			textfmt.Wrap(textfmt.Printable(l.Cause), "    ", "    ", textfmt.HelpWidth))
+		unknown = append(unknown, l.Unknown...)
 	}
-	cause := textfmt.Fold("no ACL is imported, because "+textfmt.Printable(lockout.Text), textfmt.HelpWidth-len("brokerlab: "))
-	return fmt.Errorf("%s\n%s", cause, textfmt.Fold(remedy+". To import anyway, add --allow-lockout", textfmt.HelpWidth))
+	remedy := "Change the ACLs so that each of these permissions stays."
+	if slices.Sort(unknown); len(unknown) > 0 {
+		remedy = "The cluster does not show " + strings.Join(slices.Compact(unknown), " and ") +
+			". Give the brokers' settings with --properties or --set."
+	}
+	lines = append(lines, textfmt.Fold(remedy, textfmt.HelpWidth), "To import anyway, add --allow-lockout")
+	return errors.New(strings.Join(lines, "\n"))
 }
 
 // createBatchSize is the maximum number of ACLs that import sends in one CreateAcls request. Kafka accepts at most

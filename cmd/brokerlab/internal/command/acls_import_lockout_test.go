@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 )
 
@@ -102,5 +104,23 @@ func TestThePreviewOfALockoutListsTheACLsAndIsRefusedToo(t *testing.T) {
 	}
 	if err := json.Unmarshal([]byte(out), &preview); err != nil || code != 2 || len(preview.Created) != 1 || preview.Lockout == "" {
 		t.Errorf("import = %d, %s%s, %v; want 2, the ACL and the lockout", code, out, errs, err)
+	}
+}
+
+func TestALockoutNamesEachPermissionThatMayBeLost(t *testing.T) {
+	t.Parallel()
+	kafka, err := kfake.NewCluster(kfake.NumBrokers(1)) // a brokerlab broker needs no CLUSTER_ACTION
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kafka.Close()
+	live := "--yes --bootstrap-server " + kafka.ListenAddrs()[0]
+	if code, errs := importRows(t, live, clusterRow("*", "All", "Allow")); code != 0 {
+		t.Fatalf("the first import = %d, want 0: %s", code, errs)
+	}
+	code, errs := importRows(t, live, clusterRow("*", "All", "Deny"))
+	t.Log(errs)
+	if code != 2 || !strings.Contains(errs, " ALTER ") || !strings.Contains(errs, " CLUSTER_ACTION ") {
+		t.Errorf("import = %d, %s; want 2, ALTER and CLUSTER_ACTION", code, errs)
 	}
 }

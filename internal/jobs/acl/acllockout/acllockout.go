@@ -32,13 +32,14 @@ type Change struct {
 
 // Lockout is a permission on the cluster resource that the nodes or the administrator may lose.
 type Lockout struct {
-	Text string // who loses what, and by which ACL
+	Text  string // who loses what
+	Cause string // the ACL or the setting that takes it away
 	// Unknown names the hidden settings that could rule the lockout out. It is empty if there are none.
 	Unknown []string
 }
 
-// Find returns a lockout that the change may cause, or nil. A cluster that does not describe its configs causes no error.
-func Find(ctx context.Context, cl *kgo.Client, c Change) (*Lockout, error) {
+// Find returns the lockouts that the change may cause. A cluster that does not describe its configs causes no error.
+func Find(ctx context.Context, cl *kgo.Client, c Change) ([]*Lockout, error) {
 	before, added := onCluster(c.Present), onCluster(c.New)
 	if len(added) == 0 {
 		return nil, nil
@@ -54,10 +55,14 @@ func Find(ctx context.Context, cl *kgo.Client, c Change) (*Lockout, error) {
 			return nil, fmt.Errorf("compare the ACLs of the cluster resource: %w", err)
 		}
 		changes := slices.Concat(withCIDR, withoutCIDR)
+		var lockouts []*Lockout
 		for _, n := range slices.Concat(s.administratorNeeds(c.Administrator), s.nodeNeeds(c.IsLab)) {
 			if lockout := n.lostBy(changes, updated, s); lockout != nil {
-				return lockout, nil
+				lockouts = append(lockouts, lockout)
 			}
+		}
+		if len(lockouts) > 0 {
+			return lockouts, nil
 		}
 	}
 	return nil, nil
@@ -113,16 +118,15 @@ func (n need) lostBy(changes []audit.Change, policy *audit.Policy, s *settings) 
 	lockout := &Lockout{}
 	change := changes[i]
 	query := acl.Query{Principal: change.Principal, Client: change.Witness, Operation: n.operation, Type: acl.Cluster, Name: acl.ClusterName}
-	var cause string
 	if change.Before.Rule == acl.DefaultAllow {
-		cause = "the first ACL on the cluster ends the access that " + aclsource.AllowEveryoneKey + "=true gives"
+		lockout.Cause = "the first ACL on the cluster ends the access that " + aclsource.AllowEveryoneKey + "=true gives"
 		if s.isAllowEveryoneAssumed {
 			lockout.Unknown = append(lockout.Unknown, aclsource.AllowEveryoneKey)
 		}
 	} else if deny := policy.Authorizer().Reason(query).Deciding; deny != nil && deny.Permission == acl.Deny {
-		cause = aclsource.Text(*deny)
+		lockout.Cause = aclsource.Text(*deny)
 	} else {
-		cause = "a new ACL denies it on Kafka before 4.4"
+		lockout.Cause = "a new ACL denies it on Kafka before 4.4"
 	}
 	if s.areSuperUsersHidden {
 		lockout.Unknown = append(lockout.Unknown, superUsersKey)
@@ -130,7 +134,7 @@ func (n need) lostBy(changes []audit.Change, policy *audit.Policy, s *settings) 
 	if n.principal == "" && !s.isWholeFile {
 		lockout.Unknown = append(lockout.Unknown, "that principal")
 	}
-	lockout.Text = fmt.Sprintf("%s (%s) may lose %s on the cluster: %s",
-		n.who, cmp.Or(n.principal, "principal unknown"), n.operation, cause)
+	lockout.Text = fmt.Sprintf("%s (%s) may lose %s on the cluster",
+		n.who, cmp.Or(n.principal, "principal unknown"), n.operation)
 	return lockout
 }
