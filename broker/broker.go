@@ -316,6 +316,7 @@ func (b *Broker) openListeners(ctx context.Context, clusterID string) error {
 		Workers:             b.cfg.NumIOThreads, Queued: b.cfg.QueuedRequests,
 		FetchMaxBytes: cmp.Or(b.cfg.FetchMaxBytes, defaultFetchMaxBytes), FailedAuthDelay: b.cfg.FailedAuthDelay,
 		AutoCreateTopics: b.cfg.AutoCreateTopics, NumPartitions: b.cfg.NumPartitions,
+		DisableTopicDeletion: b.cfg.DisableTopicDeletion, AllowUnenforcedQuotas: b.cfg.AllowUnenforcedQuotas,
 		Replication: b.cfg.DefaultReplicationFactor,
 		OwnAPIs:     b.cfg.APIsEnabled, Keys: keys,
 		Properties: api.Properties{

@@ -61,6 +61,8 @@ type Config struct {
 	AllowEveryone            bool
 	SuperUsers               []string // principals in the form Type:name
 	AutoCreateTopics         bool
+	DisableTopicDeletion     bool // delete.topic.enable=false
+	AllowUnenforcedQuotas    bool
 	NumPartitions            int32
 	DefaultReplicationFactor int16
 	SyncWrites               bool // sync each batch to disk (log.flush.interval.messages=1)
@@ -148,13 +150,13 @@ func LoadServiceConfig(path, service string, overrides []string, strict bool) (*
 
 // LoadEnvironmentConfig is like [LoadServiceConfig], and also reads this process's KAFKA_* variables as Apache's or
 // Bitnami's container image does. They replace the values of the file, and the overrides replace both. Without a
-// remote engine, a controller quorum with other nodes is an error.
+// remote engine, a controller quorum with other nodes is an error, unless it is the file's.
 func LoadEnvironmentConfig(path, service string, overrides []string, strict bool) (*Config, error) {
 	return loadConfig(path, service, overrides, strict, true)
 }
 
 func loadConfig(path, service string, overrides []string, strict, withEnvironment bool) (*Config, error) {
-	l := &configLoader{settings: map[string]setting{}, fromEnvironment: withEnvironment}
+	l := &configLoader{settings: map[string]setting{}}
 	emptyFile := false
 	if path != "" {
 		err := l.readFile(path, service)
@@ -166,6 +168,7 @@ func loadConfig(path, service string, overrides []string, strict, withEnvironmen
 		}
 	}
 	if withEnvironment {
+		l.belowEnvironment = maps.Clone(l.settings)
 		if err := l.readEnvironment(); err != nil {
 			return nil, err
 		}
@@ -196,7 +199,8 @@ type configLoader struct {
 	ipv4Only bool              // a source gives the JVM java.net.preferIPv4Stack
 	resolved *provider.Result  // the result of resolving config providers, or nil
 
-	fromEnvironment bool // the settings include this process's KAFKA_* variables
+	// the file's settings, if this process's KAFKA_* variables are read on top of them, and otherwise nil
+	belowEnvironment map[string]setting
 }
 
 // load builds a Config from the settings. The Config is valid only if l.problems is empty afterwards. If strict is set,
@@ -268,6 +272,8 @@ func (c *Config) loadGeneral(l *configLoader, p properties) {
 	c.AllowEveryone = p.AllowEveryone
 	c.SuperUsers = l.parseSuperUsers(p.SuperUsers)
 	c.AutoCreateTopics = p.AutoCreateTopics
+	c.DisableTopicDeletion = !p.DeleteTopics
+	c.AllowUnenforcedQuotas = p.AllowUnenforcedQuotas
 	c.NumPartitions = p.NumPartitions
 	c.DefaultReplicationFactor = 1
 	if p.DefaultReplicationFactor != 1 && len(p.EngineServers) == 0 {

@@ -91,7 +91,7 @@ func (l *configLoader) checkOtherVoters(nodeID int32) {
 	default:
 		return
 	}
-	if l.fromEnvironment {
+	if l.belowEnvironment != nil && l.belowEnvironment[key].location != l.settings[key].location {
 		l.addProblem(key, "%s "+cause+"run one broker without this config, or share topics with "+engineServersKey,
 			l.settings[key].value)
 		return

@@ -52,3 +52,18 @@ func TestABrokerWithoutAnEngineWarnsOfTheOtherNodesOfItsQuorumOrRefusesThemInACo
 		}
 	}
 }
+
+func TestAContainerRefusesTheQuorumOfAVariableButNotOfItsFile(t *testing.T) {
+	const voters = "1@a:9093,2@b:9093"
+	file := filepath.Join(t.TempDir(), "server.properties")
+	if err := os.WriteFile(file, []byte("node.id=1\ncontroller.quorum.voters="+voters), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := broker.LoadEnvironmentConfig(file, "", nil, true); err != nil {
+		t.Errorf("LoadEnvironmentConfig() with the file's quorum = %v, want no error", err)
+	}
+	t.Setenv("KAFKA_CONTROLLER_QUORUM_VOTERS", voters)
+	if _, err := broker.LoadEnvironmentConfig(file, "", nil, true); err == nil {
+		t.Error("LoadEnvironmentConfig() with a variable's quorum = nil, want an error")
+	}
+}

@@ -40,7 +40,7 @@ func (c *Config) isAppliedByProxy(key string) bool {
 	case "auto.create.topics.enable":
 		return !c.AutoCreateTopics // a proxy can forbid creation, but only Kafka can allow it
 	case "delete.topic.enable":
-		return strings.EqualFold(c.Properties[key], "false") // likewise for deletion
+		return c.DisableTopicDeletion // likewise for deletion
 	}
 	_, readByBroker := lookupProperty(name)
 	readByPolicy := slices.Contains(configpush.DeclaredKeys(), key)

@@ -1,16 +1,21 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
+	"github.com/brokerlab/brokerlab/internal/base/wait"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
@@ -49,7 +54,8 @@ func (c *Config) checkJavaPolicies() error {
 }
 
 // checkTopicDefaults returns an error for each of the named topic configs whose default the broker's properties set to
-// another value than the remote engine has. It sends no request if they set none.
+// another value than the remote engine has. It sends no request if they set none. An engine that does not tell its value
+// is taken to have Kafka's default.
 func (b *Broker) checkTopicDefaults(ctx context.Context, remedy string, names ...string) error {
 	static := dynamicconfig.Levels{Static: b.cfg.Properties}
 	var errs []error
@@ -58,24 +64,78 @@ func (b *Broker) checkTopicDefaults(ctx context.Context, remedy string, names ..
 		if !isSet || !slices.Contains(names, config.Name) {
 			continue
 		}
-		remote, isDynamic, err := b.remoteTopicDefault(ctx, config.Name)
-		areUnlimited := strings.HasPrefix(value, "-") && strings.HasPrefix(remote, "-")
-		areEqual := areUnlimited || config.Canonical(remote) == config.Canonical(value)
+		synonyms := dynamicconfig.Synonyms(config.Synonym)
+		key := synonyms[slices.IndexFunc(synonyms, func(s string) bool { _, ok := static.Static[s]; return ok })]
+		equals := func(other string) bool {
+			areUnlimited := strings.HasPrefix(value, "-") && strings.HasPrefix(other, "-")
+			return areUnlimited || config.Canonical(other) == config.Canonical(value)
+		}
+		remote, isDynamic, err := b.remoteTopicDefault(ctx, config)
 		switch {
-		case err != nil:
+		case err != nil && !equals(*config.Default):
 			errs = append(errs, fmt.Errorf("%s is %s, but the engine's value cannot be read (%w): %s",
-				config.Synonym, value, err, remedy))
-		case !isDynamic && !areEqual:
-			errs = append(errs, fmt.Errorf("%s is %s, but topics get %s from the engine: %s",
-				config.Synonym, value, remote, remedy))
+				key, static.Static[key], err, remedy))
+		case err == nil && !isDynamic && !equals(remote):
+			errs = append(errs, fmt.Errorf("%s is %s, but topics get %s as %s from the engine: %s",
+				key, static.Static[key], remote, config.Name, remedy))
 		}
 	}
 	return errors.Join(errs...)
 }
 
 // remoteTopicDefault returns the value that a new topic gets from the remote engine, and whether that is a dynamic
-// config, which overrides a broker's file in Kafka too. It only validates the creation of a topic.
-func (b *Broker) remoteTopicDefault(ctx context.Context, name string) (value string, isDynamic bool, err error) {
+// config, which overrides a broker's file in Kafka too. It retries for a while after retriable errors.
+func (b *Broker) remoteTopicDefault(
+	ctx context.Context, config kafkaconfig.ResourceConfig,
+) (value string, isDynamic bool, err error) {
+	const pause, limit = 250 * time.Millisecond, 5 * time.Second
+	read, name := b.engineTopicDefault, config.Name
+	if b.isProxy() {
+		read, name = b.kafkaBrokerConfig, config.Synonym
+	}
+	_, waitErr := wait.PollAt(ctx, pause, limit, func() (bool, error) {
+		value, isDynamic, err = read(ctx, name)
+		refusal, isRefusal := errors.AsType[*kerr.Error](err)
+		return err == nil || isRefusal && !refusal.Retriable, nil
+	})
+	return value, isDynamic, cmp.Or(err, waitErr)
+}
+
+// kafkaBrokerConfig describes a config of the proxy's Kafka broker, or of another one while that is down.
+func (b *Broker) kafkaBrokerConfig(ctx context.Context, name string) (value string, isDynamic bool, err error) {
+	node := b.cfg.NodeID
+	if live := b.engine.LiveKafkaNodes(); len(live) > 0 && !slices.Contains(live, node) {
+		node = live[0]
+	}
+	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.cfg.Engine.Servers...)}, b.cfg.Engine.Client.Options...)...)
+	if err != nil {
+		return "", false, err
+	}
+	defer cl.Close()
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)), ConfigNames: []string{name}},
+	}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return "", false, err
+	}
+	for _, resource := range resp.Resources {
+		if err := kerr.ErrorForCode(resource.ErrorCode); err != nil {
+			return "", false, err
+		}
+		for _, c := range resource.Configs {
+			if c.Name == name && c.Value != nil {
+				return *c.Value, c.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig, nil
+			}
+		}
+	}
+	return "", false, errors.New("it does not describe that config")
+}
+
+// engineTopicDefault reads the default of a topic config from a brokerlab engine. It only validates the creation of a
+// topic.
+func (b *Broker) engineTopicDefault(ctx context.Context, name string) (value string, isDynamic bool, err error) {
 	const firstVersionWithConfigs = 5
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.ValidateOnly = firstVersionWithConfigs, true

@@ -2,12 +2,15 @@ package broker_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker"
 )
@@ -40,7 +43,7 @@ func TestABrokerRefusesATopicDefaultThatItsEngineLacks(t *testing.T) {
 	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{Nodes: 1, Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	for property, key := range map[string]string{
 		"log.message.timestamp.type=LogAppendTime": "log.message.timestamp.type",
-		"log.retention.hours=-1":                   "log.retention.ms",
+		"log.retention.hours=-1":                   "log.retention.hours",
 	} {
 		wantRefusedOutsideALab(t, proxyConfig(t, 1, bootstrap, metadata, property), key)
 	}
@@ -68,5 +71,50 @@ func TestASharedEngineAppliesAppendTimesAndItsBrokerKeepsTopics(t *testing.T) {
 	}
 	if records := cl.PollFetches(ctx).Records(); len(records) != 1 || records[0].Attrs.TimestampType() != 1 {
 		t.Errorf("fetched %+v, want one record with LogAppendTime", records)
+	}
+}
+
+func TestASpaceAfterTrueDoesNotDisableTheDeletionOfTopics(t *testing.T) {
+	t.Parallel()
+	b := start(t, loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\ndelete.topic.enable=true \n"))
+	_, err := kadm.NewClient(client(t, b.Addr("PLAINTEXT"))).DeleteTopic(testContext(t), "t")
+	if !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		t.Errorf("DeleteTopic() = %v, want UNKNOWN_TOPIC_OR_PARTITION", err)
+	}
+}
+
+func TestAProxyRefusesOnlyATimestampTypeThatKafkaLacks(t *testing.T) {
+	t.Parallel()
+	const key, create, logAppend = "log.message.timestamp.type", "CreateTime", "LogAppendTime"
+	for name, c := range map[string]struct {
+		kafka, proxy string
+		firstError   *kerr.Error
+		remedy       string
+	}{
+		"the same":                  {kafka: logAppend, proxy: logAppend},
+		"another":                   {kafka: logAppend, proxy: create, remedy: "set it on Kafka"},
+		"after a retriable error":   {kafka: logAppend, proxy: logAppend, firstError: kerr.RequestTimedOut},
+		"the default, not told":     {kafka: create, proxy: create, firstError: kerr.ClusterAuthorizationFailed},
+		"not the default, not told": {kafka: create, proxy: logAppend, firstError: kerr.ClusterAuthorizationFailed, remedy: key},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			kafka := startFakeKafka(t, kfake.BrokerConfigs(map[string]string{key: c.kafka}))
+			kafka.ControlKey(kmsg.CreateTopics.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				kafka.KeepControl()
+				refused := []kmsg.CreateTopicsResponseTopic{{ErrorCode: kerr.PolicyViolation.Code}}
+				return &kmsg.CreateTopicsResponse{Version: req.GetVersion(), Topics: refused}, nil, req.(*kmsg.CreateTopicsRequest).ValidateOnly
+			})
+			kafka.ControlKey(kmsg.DescribeConfigs.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				resource := req.(*kmsg.DescribeConfigsRequest).Resources[0]
+				if c.firstError == nil || !slices.Contains(resource.ConfigNames, key) {
+					return nil, nil, false
+				}
+				return &kmsg.DescribeConfigsResponse{Version: req.GetVersion(), Resources: []kmsg.DescribeConfigsResponseResource{
+					{ErrorCode: c.firstError.Code, ResourceType: resource.ResourceType, ResourceName: resource.ResourceName},
+				}}, nil, true
+			})
+			checkStart(t, configFromProperties(t, "node.id=0", "engine.bootstrap.servers="+kafka.ListenAddrs()[0], key+"="+c.proxy), c.remedy)
+		})
 	}
 }

@@ -53,7 +53,7 @@ func TestClientQuotaRequestsGetKafkasResponses(t *testing.T) { //nolint:tparalle
 		t.Fatal(err)
 	}
 	cfg := plainConfig()
-	cfg.Properties["brokerlab.allow.unenforced.quotas"] = "true"
+	cfg.AllowUnenforcedQuotas = true
 	r := dial(t, start(t, cfg).Addr("PLAINTEXT"))
 	for _, c := range cases {
 		t.Run(c.Rule, func(t *testing.T) {

@@ -8,6 +8,9 @@ const (
 	ConsumerByteRate = "consumer_byte_rate"
 )
 
+// KafkaOnlyQuotas returns the client quotas that Kafka enforces and a brokerlab broker does not.
+func KafkaOnlyQuotas() []string { return []string{"request_percentage", "controller_mutation_rate"} }
+
 // ThrottledByUpstream is the cause of a throttle time that the Kafka cluster behind a proxy has set.
 const ThrottledByUpstream = "upstream"
 

@@ -52,6 +52,8 @@ func TestTheBrokerRefusesVariablesThatItWouldNotApply(t *testing.T) {
 	listeners := fmt.Sprint("KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:", kit.FreePort())
 	for _, c := range []struct{ variable, flags, named string }{
 		{"KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "", "--from-env"},
+		{"KAFKA_NODE_ID=1", "--set node.id=1", "KAFKA_LISTENERS"},
+		{"KAFKA_CFG_AUTHORIZER_CLASS_NAME=a.B", "--set listeners=PLAINTEXT://127.0.0.1:0", "KAFKA_CFG_AUTHORIZER_CLASS_NAME"},
 		{"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093", "--from-env", "KAFKA_CONTROLLER_QUORUM_VOTERS"},
 		{"KAFKA_CONTROLLER_QUORUM_VOTERS=2@b:9093", "--from-env", "KAFKA_CONTROLLER_QUORUM_VOTERS"},
 		{"KAFKA_CREATE_TOPIC_POLICY_CLASS_NAME=com.example.Mine", "--from-env", "create.topic.policy.class.name"},

@@ -18,7 +18,7 @@ func deleteTopics() forwardHooks[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsRe
 	return forwardHooks[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse]{
 		topicFields: []string{"TopicNames", "Topics.Topic", "Topics.TopicID"},
 		authorize: func(c *call, req *kmsg.DeleteTopicsRequest) bool {
-			if !c.server.isEnabled("delete.topic.enable") {
+			if c.server.opts.DisableTopicDeletion {
 				c.respond(deletionDisabledResponse(req))
 				return false
 			}

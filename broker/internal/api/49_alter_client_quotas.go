@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
+	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
 // alterClientQuotas sets or removes client quotas. Valid entries are applied atomically, and errors are reported per
@@ -35,7 +36,7 @@ func alterClientQuotas(
 		alteration.add(lookupCtx, c.server.opts.Log, &req.Entries[i])
 	}
 	cancel()
-	if !c.server.isEnabled(allowUnenforcedConfig) {
+	if !c.server.opts.AllowUnenforcedQuotas {
 		alteration.refuseUnenforced()
 	}
 	if !req.ValidateOnly {
@@ -115,19 +116,14 @@ func (a *quotaAlteration) add(ctx context.Context, log *slog.Logger, entry *kmsg
 	}
 }
 
-const allowUnenforcedConfig = "brokerlab.allow.unenforced.quotas"
-
-// unenforcedQuotas returns the quotas that Kafka enforces and brokerlab does not.
-func unenforcedQuotas() []string { return []string{"request_percentage", "controller_mutation_rate"} }
-
 // refuseUnenforced fails each entity that would get a quota that is not enforced. Such a quota can still be removed.
 func (a *quotaAlteration) refuseUnenforced() {
 	for _, outcome := range a.orderedOutcomes {
-		for _, name := range unenforcedQuotas() {
+		for _, name := range protocol.KafkaOnlyQuotas() {
 			if outcome.values[name] != nil {
 				outcome.values = nil
 				outcome.errMsg = "A brokerlab broker does not enforce " + name + ". Test it on Apache Kafka, or start " +
-					"the broker with " + allowUnenforcedConfig + "=true to store it without effect."
+					"the broker with brokerlab.allow.unenforced.quotas=true to store it without effect."
 			}
 		}
 	}
@@ -185,7 +181,7 @@ func (c *call) logQuotas(a *quotaAlteration) {
 		if len(outcome.values) == 0 {
 			continue
 		}
-		for _, name := range unenforcedQuotas() {
+		for _, name := range protocol.KafkaOnlyQuotas() {
 			if outcome.values[name] != nil {
 				c.server.opts.Log.Warn("the quota is stored, but not enforced",
 					slog.String("quota", name), slog.String("entity", outcome.entity.String()))

@@ -82,16 +82,18 @@ type Options struct {
 	// SupportedLevel is the highest metadata.version that this broker supports. 0 selects the latest.
 	SupportedLevel int16
 
-	Workers          int           // num.io.threads
-	Queued           int           // queued.max.requests; 0 means unlimited
-	FetchMaxBytes    int32         // fetch.max.bytes
-	FailedAuthDelay  time.Duration // connection.failed.authentication.delay.ms
-	AutoCreateTopics bool
-	NumPartitions    int32
-	Replication      int16 // default replication factor of new topics; -1 selects the engine's default
-	OwnAPIs          bool  // brokerlab.apis.enable
-	Keys             protocol.Keys
-	Properties       Properties
+	Workers               int           // num.io.threads
+	Queued                int           // queued.max.requests; 0 means unlimited
+	FetchMaxBytes         int32         // fetch.max.bytes
+	FailedAuthDelay       time.Duration // connection.failed.authentication.delay.ms
+	AutoCreateTopics      bool
+	DisableTopicDeletion  bool // delete.topic.enable=false
+	AllowUnenforcedQuotas bool // brokerlab.allow.unenforced.quotas
+	NumPartitions         int32
+	Replication           int16 // default replication factor of new topics; -1 selects the engine's default
+	OwnAPIs               bool  // brokerlab.apis.enable
+	Keys                  protocol.Keys
+	Properties            Properties
 }
 
 // Server handles the requests of a broker's connections. It implements network.Handler and is safe for concurrent use.

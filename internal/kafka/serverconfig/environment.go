@@ -80,3 +80,13 @@ func UnusedVariables(properties map[string]string) (names []string) {
 	slices.Sort(names)
 	return names
 }
+
+// UnusedAccessVariables returns those [UnusedVariables] that set the listeners or the authorizer, which decide who gets
+// in, while properties lacks that config.
+func UnusedAccessVariables(properties map[string]string) []string {
+	return slices.DeleteFunc(UnusedVariables(properties), func(name string) bool {
+		key := anyImageKey(name)
+		_, isConfigured := properties[key]
+		return isConfigured || key != keyListeners && key != "authorizer.class.name"
+	})
+}

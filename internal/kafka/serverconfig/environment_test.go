@@ -95,3 +95,21 @@ func TestServiceLinksAreSkippedAndConfigsThatResembleThemAreKept(t *testing.T) {
 	want["port"] = "9092"
 	expectSettings()
 }
+
+func TestOnlyVariablesForMissingListenersOrAMissingAuthorizerDecideWhoGetsIn(t *testing.T) {
+	for _, name := range []string{
+		"KAFKA_COMPRESSION_TYPE", "KAFKA_SASL_JAAS_CONFIG", "KAFKA_SSL_TRUSTSTORE_LOCATION",
+		"KAFKA_LISTENERS", "KAFKA_AUTHORIZER_CLASS_NAME",
+	} {
+		t.Setenv(name, "x")
+	}
+	for want, properties := range map[string]map[string]string{
+		"KAFKA_AUTHORIZER_CLASS_NAME KAFKA_LISTENERS": {"log.dirs": "/data"},
+		"KAFKA_AUTHORIZER_CLASS_NAME":                 {"listeners": "y"},
+		"":                                            {"listeners": "y", "authorizer.class.name": ""},
+	} {
+		if got := strings.Join(UnusedAccessVariables(properties), " "); got != want {
+			t.Errorf("UnusedAccessVariables(%v) = %q, want %q", properties, got, want)
+		}
+	}
+}

@@ -11,9 +11,6 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// KafkaOnlyQuotas returns the quotas that a brokerlab broker stores but does not enforce.
-func KafkaOnlyQuotas() []string { return []string{"request_percentage", "controller_mutation_rate"} }
-
 // readClientQuotas returns the quotas of users and client IDs, without usage.
 func readClientQuotas(ctx context.Context, broker kmsg.Requestor, brokerlab bool) (*protocol.DescribeLimitsResponseClientQuotas, error) {
 	entries, err := readQuotas(ctx, broker)
@@ -36,7 +33,7 @@ func readClientQuotas(ctx context.Context, broker kmsg.Requestor, brokerlab bool
 		}
 		for _, v := range entry.Values {
 			q.Name, q.Value = v.Key, v.Value
-			q.Enforced = !brokerlab || !slices.Contains(KafkaOnlyQuotas(), v.Key)
+			q.Enforced = !brokerlab || !slices.Contains(protocol.KafkaOnlyQuotas(), v.Key)
 			all = append(all, q)
 		}
 	}

@@ -46,8 +46,8 @@ and directory config providers, and reads the JAAS file that KAFKA_OPTS names wi
 
 With --from-env, the broker's own KAFKA_* variables set configs, as in Apache's or Bitnami's
 container image. They replace the values of --properties, and --set replaces both. The broker then
-refuses a controller quorum with other nodes. Without --from-env, it refuses to start if such
-variables are its only configuration.
+refuses a controller quorum with other nodes, unless that is from --properties. Without --from-env,
+it refuses to start if a variable sets listeners or an authorizer that its configuration lacks.
 
 If the configuration is invalid, the broker prints every problem with its file and line, and does
 not start. It also refuses a file that is not a broker configuration, such as client properties or
@@ -90,9 +90,10 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 		return cli.NotRun(listErrors("invalid configuration", err))
 	}
 	if unused := serverconfig.UnusedVariables(cfg.Properties); len(unused) > 0 && !o.fromEnv {
-		if o.config == "" && len(o.overrides) == 0 {
-			return cli.NotRun(fmt.Errorf("the broker would ignore %s, and be open to everyone: add --from-env",
-				strings.Join(unused, ", ")))
+		// A lab's broker inherits the variables of the user's shell, which are not meant for it.
+		if access := serverconfig.UnusedAccessVariables(cfg.Properties); len(access) > 0 && !selfstart.IsMarked() {
+			return cli.NotRun(fmt.Errorf("the broker would ignore variables that decide who gets in:\n  %s\n"+
+				"Add --from-env, or unset them", strings.Join(access, ", ")))
 		}
 		cfg.Warnings = append(cfg.Warnings, "these variables are not used without --from-env: "+strings.Join(unused, ", "))
 	}
