@@ -54,8 +54,8 @@ func (c *Config) checkJavaPolicies() error {
 }
 
 // checkTopicDefaults returns an error for each of the named topic configs whose default the broker's properties set to
-// another value than the remote engine has. It sends no request if they set none. An engine that does not tell its value
-// is taken to have Kafka's default.
+// another value than the remote engine has. It sends no request if they set none. An engine that does not tell its
+// value is taken to have Kafka's default.
 func (b *Broker) checkTopicDefaults(ctx context.Context, remedy string, names ...string) error {
 	static := dynamicconfig.Levels{Static: b.cfg.Properties}
 	var errs []error
@@ -107,15 +107,16 @@ func (b *Broker) kafkaBrokerConfig(ctx context.Context, name string) (value stri
 	if live := b.engine.LiveKafkaNodes(); len(live) > 0 && !slices.Contains(live, node) {
 		node = live[0]
 	}
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(b.cfg.Engine.Servers...)}, b.cfg.Engine.Client.Options...)...)
+	kafka := b.cfg.Engine
+	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(kafka.Servers...)}, kafka.Client.Options...)...)
 	if err != nil {
 		return "", false, err
 	}
 	defer cl.Close()
 	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)), ConfigNames: []string{name}},
-	}
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(node)), ConfigNames: []string{name},
+	}}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return "", false, err

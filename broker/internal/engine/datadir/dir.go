@@ -126,7 +126,8 @@ func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 	d.DeletedGroups = &DeletedGroups{
 		log: mapLog{path: d.file(deletedGroupsFile), durable: durable}, millis: map[string]int64{},
 	}
-	if err := errors.Join(removeIfExists(d.file(deletedGroupsFile)), d.readShareStarts(partitions, durable)); err != nil {
+	err = errors.Join(removeIfExists(d.file(deletedGroupsFile)), d.readShareStarts(partitions, durable))
+	if err != nil {
 		return err
 	}
 	return d.shortenLongStrings(log)
