@@ -74,7 +74,7 @@ func setKafkaACLs(t *testing.T, addr, text string) {
 	if len(want) == 0 {
 		return
 	}
-	if refused, err := acls.Create(t.Context(), want...); errors.Join(append(refused, err)...) != nil {
+	if refused, err := acls.Create(t.Context(), want...); err != nil || errors.Join(refused...) != nil {
 		t.Fatal(refused, err)
 	}
 	awaitCount(len(want))
@@ -119,7 +119,7 @@ func TestAProxyWithoutAuthorizerStartsOnlyIfKafkaHasNone(t *testing.T) {
 			if c.describeACLs != nil {
 				failDescribeACLs(kafka, c.describeACLs)
 			}
-			properties := append(c.proxy, "node.id=0", "engine.bootstrap.servers="+kafka.ListenAddrs()[0])
+			properties := append([]string{"node.id=0", "engine.bootstrap.servers=" + kafka.ListenAddrs()[0]}, c.proxy...)
 			checkStart(t, configFromProperties(t, properties...), c.remedy)
 		})
 	}

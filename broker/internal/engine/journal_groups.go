@@ -99,6 +99,8 @@ func (e *Engine) saveShareStarts(group string) error {
 }
 
 // readShareStarts requests the start offsets of a share group from kfake.
+//
+//nolint:contextcheck,nolintlint // it silences the callers: what kfake has applied must be saved, even if the client has gone
 func (e *Engine) readShareStarts(group string) ([]datadir.ShareStart, error) {
 	var open func() (link.Conn, error)
 	backend, _ := e.backend.(*kfakeBackend)

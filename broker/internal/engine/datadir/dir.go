@@ -119,7 +119,8 @@ func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 		return err
 	}
 	for _, p := range partitions {
-		if err := p.save(d.Starts.All()[p.id], log); err != nil {
+		err = p.save(d.Starts.All()[p.id], log)
+		if err != nil {
 			return fmt.Errorf("partition %s-%d: %w", p.topic, p.id.Partition, err)
 		}
 	}

@@ -16,13 +16,13 @@ type mapLog struct {
 
 // read decodes the file into the map that m points to. It ignores an incomplete last entry.
 func (l *mapLog) read(m any) error {
-	entries, _, _, err := readStateLog(l.path)
+	entries, _, _, readErr := readStateLog(l.path)
 	for _, entry := range entries {
 		if err := json.Unmarshal(entry, m); err != nil {
 			return fmt.Errorf("%s: %w", l.path, err)
 		}
 	}
-	return err
+	return readErr
 }
 
 // save appends the changed keys of the map. It replaces the file with the whole map instead at the first call, after an

@@ -459,7 +459,8 @@ func (cl *Cluster) inspectNode(c *wireConn) (*kmsg.ApiVersionsResponse, *kmsg.Me
 	if hasFeature(versions, MetadataLogFeature) {
 		return nil, nil, errors.New("this address serves only the metadata log: use it for metadata.bootstrap.servers")
 	}
-	if err = cl.checkAuthorizer(c, versions); err != nil {
+	err = cl.checkAuthorizer(c, versions)
+	if err != nil {
 		return nil, nil, err
 	}
 	metadata, err := cl.requestMetadata(c)

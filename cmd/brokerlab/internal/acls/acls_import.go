@@ -205,7 +205,8 @@ func (o *importOptions) checkLockout(ctx context.Context, cl *target.Cluster, ch
 		unknown = append(unknown, l.Unknown...)
 	}
 	remedy := "Change the ACLs so that each of these permissions stays."
-	if slices.Sort(unknown); len(unknown) > 0 {
+	slices.Sort(unknown)
+	if len(unknown) > 0 {
 		remedy = "The cluster does not show " + strings.Join(slices.Compact(unknown), " and ") +
 			". Give the brokers' settings with --properties or --set."
 	}

@@ -140,7 +140,8 @@ func (s *runningServers) findProcesses(env cli.Env, targets []connbench.Target) 
 		if s.sizing {
 			return needsPID(why)
 		}
-		if err = s.confirmNoProcess(env, why); err != nil {
+		err = s.confirmNoProcess(env, why)
+		if err != nil {
 			return err
 		}
 	}
