@@ -67,6 +67,7 @@ func TestWorkersFillTheBrokersToTheCapacityThatTheRunnerStates(t *testing.T) {
   - {kill: broker1, until: {dropped: %d}, assert: {connected: %d, broker2.mismatches: 0}}
   - {start: broker1}
   - {disconnect: apps, until: {broker.connections: 0}, assert: {connected: 0}}
+  - {connect: apps, until: {connected: 100%%}}
 `, harness.RoomAtLowLimit, all-harness.RoomAtLowLimit))
 	harness.ExpectEnd(t, harness.StartWithLowLimit(t, file), 0, "worker processes: 4,", fmt.Sprintf("%d in clients, list and socket table", all))
 	sockets := harness.ReadFile(t, filepath.Join(filepath.Dir(file), "sockets"))
