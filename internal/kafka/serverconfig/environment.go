@@ -81,12 +81,15 @@ func UnusedVariables(properties map[string]string) (names []string) {
 	return names
 }
 
-// UnusedAccessVariables returns those [UnusedVariables] that set the listeners or the authorizer, which decide who gets
-// in, while properties lacks that config.
+// UnusedAccessVariables returns those [UnusedVariables] that set the listeners, their protocols or the authorizer,
+// which decide who gets in, while properties lacks that config.
 func UnusedAccessVariables(properties map[string]string) []string {
 	return slices.DeleteFunc(UnusedVariables(properties), func(name string) bool {
 		key := anyImageKey(name)
+		if key == keyAdvertised { // the images derive missing listeners from it
+			key = keyListeners
+		}
 		_, isConfigured := properties[key]
-		return isConfigured || key != keyListeners && key != "authorizer.class.name"
+		return isConfigured || !slices.Contains([]string{keyListeners, keyProtocolMap, "authorizer.class.name"}, key)
 	})
 }

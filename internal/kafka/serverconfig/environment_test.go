@@ -113,3 +113,17 @@ func TestOnlyVariablesForMissingListenersOrAMissingAuthorizerDecideWhoGetsIn(t *
 		}
 	}
 }
+
+func TestAdvertisedListenersAndProtocolsDecideWhoGetsIn(t *testing.T) {
+	t.Setenv("KAFKA_ADVERTISED_LISTENERS", "SASL_SSL://kafka:9093")
+	t.Setenv("KAFKA_LISTENER_SECURITY_PROTOCOL_MAP", "PLAINTEXT:SASL_PLAINTEXT")
+	for want, properties := range map[string]map[string]string{
+		"KAFKA_ADVERTISED_LISTENERS KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": nil,
+		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP":                            {"listeners": "PLAINTEXT://:9092"},
+		"":                                                                {"listeners": "y", "listener.security.protocol.map": "z"},
+	} {
+		if got := strings.Join(UnusedAccessVariables(properties), " "); got != want {
+			t.Errorf("UnusedAccessVariables(%v) = %q, want %q", properties, got, want)
+		}
+	}
+}
