@@ -251,3 +251,14 @@ func TestAnInterruptedBenchKeepsAnEarlierResult(t *testing.T) {
 		t.Errorf("the partial result has %+v, want an interrupt and a page", partial.Verdict)
 	}
 }
+
+func TestAFleetThroughATunnelRefusesAWorkerWithAnotherLoopback(t *testing.T) {
+	t.Parallel()
+	port := strconv.Itoa(kit.FreePort())
+	lab := harness.UpLab(t, "broker", t.TempDir(), "nodes: {b: {kind: broker, expose: ["+port+"]}}\nsubnets: {dc: {cidr: 10.1.0.0/24}}")
+	harness.Start(t, "lab", "exec", lab, "dc", "--",
+		harness.BinaryPath(t), "fleet", "worker", "--bootstrap-server", "b:9092", "--topic", "fleet", "--name", "north")
+	tunnel := startTunnel(t, harness.StartBroker(t).Address("PLAINTEXT"))
+	harness.Brokerlab(t, "fleet", "run", "--bootstrap-server", "127.0.0.1:"+port, "--topic", "fleet",
+		"--brokers", tunnel, "--connections", "2", "--hold", "0", "--yes").Expect(t, 2, "north", "loopback")
+}

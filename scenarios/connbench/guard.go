@@ -58,10 +58,10 @@ func (g *Guard) check(ctx context.Context) error {
 // Close stops watching the processes.
 func (g *Guard) Close() { g.stopWatching() }
 
-// CheckWorkers refuses a worker whose loopback is not that of the watched processes: it would load another broker.
-// names has the name of each worker.
+// CheckWorkers refuses a worker whose loopback is not that of the targets: it would load another broker. names has the
+// name of each worker.
 func (g *Guard) CheckWorkers(workers *fleet.Workers, names []string) error {
-	if len(g.run.watches) == 0 {
+	if !g.run.options.hasLoopbackTarget() {
 		return nil
 	}
 	statuses, statusErr := workers.Status()

@@ -120,22 +120,25 @@ func countHolders(joined, holders []string) (n int) {
 // could load another broker.
 func (o *Options) checkWorkerLocation(w WorkerInfo, sameNetwork bool) error {
 	inLab := slices.ContainsFunc(o.Sources, func(s fleet.SourceSpec) bool { return s.Namespace != "" })
-	onLoopback := slices.ContainsFunc(o.Targets, func(t Target) bool {
-		return t.Addr.Addr().IsLoopback() || t.Addr.Addr().IsUnspecified()
-	})
 	switch {
 	case sameNetwork, inLab && w.Local:
 		return nil
 	case inLab:
 		return fmt.Errorf("worker %s is on another machine and cannot enter this machine's lab: "+
 			"use --bootstrap-server", w.Name)
-	case onLoopback:
+	case o.hasLoopbackTarget():
 		return fmt.Errorf("worker %s does not share this process's loopback: "+
 			"give an address of the broker that all workers can reach", w.Name)
 	case len(o.Sources) > 0:
 		return fmt.Errorf("worker %s does not have this machine's addresses: leave out --source", w.Name)
 	}
 	return nil
+}
+
+func (o *Options) hasLoopbackTarget() bool {
+	return slices.ContainsFunc(o.Targets, func(t Target) bool {
+		return t.Addr.Addr().IsLoopback() || t.Addr.Addr().IsUnspecified()
+	})
 }
 
 // connectingSpan returns when the workers were opening clients, within the span that the coordinator waited for them.
