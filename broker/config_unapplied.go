@@ -54,8 +54,8 @@ func (c *Config) checkJavaPolicies() error {
 }
 
 // checkTopicDefaults returns an error for each of the named topic configs whose default the broker's properties set to
-// another value than the remote engine has. It sends no request if they set none. An engine that does not tell its
-// value is taken to have Kafka's default.
+// another value than the remote engine has. It sends no request if they set none. A proxy's Kafka that does not tell
+// its value is taken to have the default.
 func (b *Broker) checkTopicDefaults(ctx context.Context, remedy string, names ...string) error {
 	static := dynamicconfig.Levels{Static: b.cfg.Properties}
 	var errs []error
@@ -71,10 +71,11 @@ func (b *Broker) checkTopicDefaults(ctx context.Context, remedy string, names ..
 			return areUnlimited || config.Canonical(other) == config.Canonical(value)
 		}
 		remote, isDynamic, err := b.remoteTopicDefault(ctx, config)
+		isAssumed := b.isProxy() && equals(*config.Default)
 		switch {
-		case err != nil && !equals(*config.Default):
-			errs = append(errs, fmt.Errorf("%s is %s, but the engine's value cannot be read (%w): %s",
-				key, static.Static[key], err, remedy))
+		case err != nil && !isAssumed:
+			errs = append(errs, fmt.Errorf("%s is %s, but the engine's value cannot be read (%w): "+
+				"remove it here, because only the engine applies it", key, static.Static[key], err))
 		case err == nil && !isDynamic && !equals(remote):
 			errs = append(errs, fmt.Errorf("%s is %s, but topics get %s as %s from the engine: %s",
 				key, static.Static[key], remote, config.Name, remedy))

@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -48,6 +49,24 @@ func TestABrokerRefusesATopicDefaultThatItsEngineLacks(t *testing.T) {
 		wantRefusedOutsideALab(t, proxyConfig(t, 1, bootstrap, metadata, property), key)
 	}
 	start(t, proxyConfig(t, 1, bootstrap, metadata, "log.retention.hours=168", "log.cleanup.policy=delete"))
+}
+
+func TestABrokerDoesNotAssumeTheRetentionOfAFullEngine(t *testing.T) {
+	t.Parallel()
+	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{
+		Nodes: 1, Listen: engineHost + ":0", Metadata: engineHost + ":0", Dir: t.TempDir(),
+		Properties: map[string]string{"log.retention.ms": "3600000"},
+	})
+	b, stop := startStoppable(t, proxyConfig(t, 1, bootstrap, metadata))
+	adm := kadm.NewClient(client(t, b.Addr("PLAINTEXT")))
+	for partitions := int32(4096); partitions > 0; partitions /= 2 { // fills a limit of up to 8191
+		_, _ = adm.CreateTopic(testContext(t), partitions, 1, nil, fmt.Sprint("t", partitions))
+	}
+	if _, err := adm.CreateTopic(testContext(t), 1, 1, nil, "last"); !errors.Is(err, kerr.PolicyViolation) {
+		t.Skipf("the descriptor limit of this process leaves the engine too much room: %v", err)
+	}
+	stop()
+	wantRefusedOutsideALab(t, proxyConfig(t, 1, bootstrap, metadata, "log.retention.hours=168"), "log.retention.hours")
 }
 
 func TestASharedEngineAppliesAppendTimesAndItsBrokerKeepsTopics(t *testing.T) {
