@@ -110,7 +110,8 @@ func containerResources(s *container.Service) Resources {
 	r.checkUnreadOfService(s)
 	r.checkPlaceholders(s.Variables)
 	runsKafkasScript := apacheImage.MatchString(s.Image.Value) && !nativeImage.MatchString(s.Image.Value)
-	if runsKafkasScript && !s.Built {
+	mayStateHeapElsewhere := s.Built || s.AbsentEnvFile != ""
+	if runsKafkasScript && !mayStateHeapElsewhere {
 		r.DefaultHeap = Limit{Value: 1 << 30, Source: "the default of Kafka's start script"}
 	}
 	r.SetMemory(r.Memory)

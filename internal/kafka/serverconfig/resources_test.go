@@ -165,6 +165,7 @@ func TestOnlyAnImageWithKafkasStartScriptHasADefaultHeap(t *testing.T) {
 		strings.Replace(apache, "apache/kafka:4.4.0", "confluentinc/cp-kafka:7.9.0", 1): 1 << 30,
 		strings.Replace(apache, "apache/kafka", "apache/kafka-native", 1):               0,
 		strings.Replace(apache, "apache/kafka", "example/broker", 1):                    0,
+		composeWith("", "env_file: [{path: absent.env, required: false}]"):              0,
 		"listeners=SSL://:9093": 0,
 		kafkaResourceWith(""):   0,
 	} {
