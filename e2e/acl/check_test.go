@@ -196,6 +196,29 @@ func TestCheckOfAClusterPassesOnlyIfItProvedSomething(t *testing.T) {
 	}
 }
 
+func TestRequireCoverageNeedsTheACLsOfACluster(t *testing.T) {
+	t.Parallel()
+	b := harness.StartBroker(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
+	grant := func(resource ...string) {
+		args := []string{"acls", "--bootstrap-server", b.Address("PLAINTEXT"), "--add", "--allow-principal", "User:alice", "--operation", "Describe"}
+		harness.Brokerlab(t, append(args, resource...)...).Expect(t, 0)
+	}
+	grant("--topic", "t")
+	file := harness.WriteFile(t, b.Dir, "lab.yaml", `name: covered
+nodes: {b: {kind: broker, config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+users: {admin: {}, alice: {}}
+acls: [{principal: 'User:alice', host: '*', permission: ALLOW, operation: DESCRIBE, resource: 'Topic:t'}]
+expect: [{principal: 'User:alice', from: 10.1.0.1, resource: 'Topic:t', operations: {DESCRIBE: allow}}]
+`)
+	check := []string{"check", file, "--bootstrap-server", b.Address("SASL_PLAINTEXT"), "--command-config", b.ClientProperties(t, "SASL_PLAINTEXT", false)}
+	harness.Brokerlab(t, check...).Expect(t, 0)
+	check = append(check, "--require-coverage")
+	harness.Brokerlab(t, check...).Expect(t, 2, "DESCRIBE")
+	grant("--cluster")
+	harness.Brokerlab(t, check...).Expect(t, 0)
+}
+
 func TestRequireCoverageDoesNotPassWithUnreadACLs(t *testing.T) {
 	t.Parallel()
 	harness.NeedRoot(t)

@@ -15,12 +15,16 @@ import (
 
 // brokerDifferences records how the checked broker turned out to differ from the lab file.
 type brokerDifferences struct {
-	notes    []string
-	inactive map[acl.Binding]*Gap // the file's ACLs that cannot decide anything on this broker
+	notes      []string
+	inactive   map[acl.Binding]*Gap // the file's ACLs that cannot decide anything on this broker
+	unreadACLs bool
 }
 
 // Notes describes how the broker that was seeded or checked differs from the lab file.
 func (b *Book) Notes() []string { return b.observed.notes }
+
+// AssumesACLs reports whether the checked cluster's ACLs could not be read, and are taken to be those of the file.
+func (b *Book) AssumesACLs() bool { return b.observed.unreadACLs }
 
 func (d *brokerDifferences) addNote(format string, args ...any) {
 	d.notes = append(d.notes, fmt.Sprintf(format, args...))
@@ -77,6 +81,7 @@ func (b *Book) observeCluster(ctx context.Context, target *clusterTarget, name s
 	case errors.Is(err, kerr.SecurityDisabled):
 		b.observed.addNote("the cluster has no authorizer, and allows every request")
 	case err != nil:
+		b.observed.unreadACLs = true
 		b.observed.addNote("the cluster's ACLs could not be read (%v): the deciding ACLs and the coverage assume that it has those of the file", err)
 		return nil
 	}

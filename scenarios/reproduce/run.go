@@ -29,6 +29,7 @@ type Run struct {
 	Err       error // why the check did not start or end properly, or nil
 
 	OnCluster       bool // a running cluster was checked, and not a lab
+	AssumesACLs     bool // see [Book.AssumesACLs]
 	RequireCoverage bool // if set, an ACL that is not exercised makes the run inconclusive
 }
 
@@ -75,6 +76,9 @@ func (r *Run) doubt() error {
 	case r.RequireCoverage && aclsource.MissingACLs(r.Notes) != "":
 		return fmt.Errorf("%s\n--require-coverage needs all: run lab init again with the output of kafka-acls.sh --list, or with --exclude for files that are not applied",
 			textfmt.Printable(aclsource.MissingACLs(r.Notes)))
+	case r.RequireCoverage && r.AssumesACLs:
+		return errors.New("--require-coverage needs the cluster's ACLs, which could not be read: " +
+			"grant the client DESCRIBE on the cluster")
 	case r.RequireCoverage && r.Coverage.Exercised < r.Coverage.ACLs:
 		return fmt.Errorf("%s, and --require-coverage needs all", r.Coverage)
 	case r.RequireCoverage && r.Coverage.ACLs == 0:

@@ -138,6 +138,7 @@ func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Ru
 		run.Results, run.Err = o.checkLab(ctx, file, book, p, tell)
 	}
 	run.Coverage, run.Notes = book.Coverage(run.Results), slices.Concat(file.Notes, book.Notes())
+	run.AssumesACLs = book.AssumesACLs()
 	for _, line := range o.unchecked {
 		run.Notes = append(run.Notes, "not checked: "+line)
 	}
