@@ -13,8 +13,8 @@ import (
 )
 
 // A quota or a DENY for nobody lets "throttled: 0" and "denied: 0" pass untested. It is refused if the file cannot mean it. It is a
-// doubt if only a load balancer could be the client. It is a warning if the file may be showing that its groups are not affected,
-// or if clients other than the groups' may match.
+// doubt if only a load balancer could be the client, or a program with a user that the file does not declare. It is a warning if the
+// file may be showing that its groups are not affected, or if clients other than the groups' may match.
 
 // entityCheck compares the entities of quota and acls steps with the groups.
 type entityCheck struct {
@@ -22,6 +22,7 @@ type entityCheck struct {
 
 	groups      []identity
 	others      bool // clients that the file does not describe may connect, or set quotas
+	uncertain   bool // a group's principal is not known
 	hasBalancer bool // groups connect through an exec node, whose program is unknown
 	problems    []string
 }
@@ -37,7 +38,8 @@ func (p *checker) checkEntities() error {
 		mayBeClient := n.Kind == topology.Exec && !isBalancer
 		e.others = e.others || mayBeClient || len(n.Expose) > 0
 	}
-	e.others = e.others || p.RunsPrograms() || slices.ContainsFunc(e.groups, func(id identity) bool { return id.uncertain })
+	e.uncertain = slices.ContainsFunc(e.groups, func(id identity) bool { return id.uncertain })
+	e.others = e.others || p.RunsPrograms() || e.uncertain
 	for i := range p.Steps {
 		step := &p.Steps[i]
 		entity := step.Quota.Entity
@@ -72,6 +74,10 @@ func (e *entityCheck) report(step *Step, refuse bool, format string, args ...any
 	case e.hasBalancer:
 		to = &e.doubts
 	}
+	addOnce(to, step, format, args...)
+}
+
+func addOnce(to *[]string, step *Step, format string, args ...any) {
 	if text := step.At.String() + ": " + fmt.Sprintf(format, args...); !slices.Contains(*to, text) {
 		*to = append(*to, text)
 	}
@@ -177,7 +183,12 @@ func (e *entityCheck) withPrincipal(step *Step, name string, restricts bool) []i
 	}
 	declared := name == principal.Anonymous || slices.ContainsFunc(e.File.Users, func(u topology.User) bool { return isNameOf(&u, name) }) ||
 		slices.ContainsFunc(e.File.ACLs, func(a topology.ACL) bool { return a.Principal == name })
-	e.report(step, restricts && !declared, "no group has the principal %.200q%s", name, hint)
+	mayBeMisspelled := restricts && !declared
+	if mayBeMisspelled && e.others && !e.uncertain {
+		addOnce(&e.doubts, step, "no group has the principal %.200q%s. If a program logs in with it, add it to users", name, hint)
+		return nil
+	}
+	e.report(step, mayBeMisspelled, "no group has the principal %.200q%s", name, hint)
 	return nil
 }
 

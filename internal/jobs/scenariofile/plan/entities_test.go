@@ -125,3 +125,32 @@ func TestAConfigStepIsValidatedAsOneChange(t *testing.T) {
 		"static value":     {config: zero + ", " + overrides, steps: remove, warning: "stays in effect"},
 	})
 }
+
+func TestAQuotaOrDENYBesideAProgramNeedsADeclaredUser(t *testing.T) {
+	quota := func(user string) string { return "{quota: {user: " + user + ", producer_byte_rate: 5}}" }
+	deny := func(user string) string {
+		return "{acls: {add: [{principal: 'User:" + user + "', permission: DENY, operation: READ, resource: 'Topic:t'}]}}"
+	}
+	for step, want := range map[string]int{
+		quota("alice"): 0, quota("payments"): 0, quota("billing"): 1, deny("alice"): 0, deny("payments"): 0, deny("alcie"): 1,
+	} {
+		path := filepath.Join(t.TempDir(), "s.yaml")
+		text := `name: s
+nodes: {b: {kind: broker, config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+users: {admin: {}, alice: {}, payments: {}}
+clients: {a: {count: 1, from: dc, listener: SASL_PLAINTEXT, user: alice}}
+steps: [` + step + `, {exec: {in: dc, cmd: x}}, {connect: a, until: {connected: 1}}]
+`
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		p, err := Load(path, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(p.Unchecked) != want {
+			t.Errorf("with %s, Unchecked = %q, want %d lines", step, p.Unchecked, want)
+		}
+	}
+}
