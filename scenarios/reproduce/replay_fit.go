@@ -5,6 +5,8 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strconv"
+	"strings"
 )
 
 // The limits on the number of client groups and on the bytes that they take in a lab file. A whole lab file may have
@@ -85,6 +87,42 @@ func (r *replayPlanner) reduceToFit() {
 			"%d clients (--max-clients) and the size of a lab file. Connection limits are not scaled", len(r.clients), len(unsampled),
 			r.Snapshot.Brokers[brokers[0]], countPrincipals(r.clients), countPrincipals(unsampled), r.MaxClients)
 	}
+}
+
+// exceededLimit returns the key of a connection limit that a broker's clients exceed, or "".
+func (r *replayPlanner) exceededLimit() string {
+	type counter struct {
+		broker  int
+		key     string
+		address netip.Addr // for a per-IP limit
+	}
+	overrides := map[netip.Addr]string{}
+	limits, _ := r.addressLimits()
+	for _, l := range limits {
+		overrides[cmp.Or(r.remappedAddresses[l.address], l.address)] = l.limit
+	}
+	counts := map[counter]int{}
+	exceeds := func(c counter, limit string) bool {
+		counts[c]++
+		most, err := strconv.Atoi(limit)
+		return err == nil && counts[c] > most
+	}
+	for _, c := range r.clients {
+		for _, key := range []string{"max.connections", "listener.name." + strings.ToLower(c.listener) + ".max.connections"} {
+			if exceeds(counter{broker: c.broker, key: key}, r.config.Properties[key]) {
+				return key
+			}
+		}
+		key, limit := overridesKey, overrides[c.address]
+		if limit == "" {
+			key = "max.connections.per.ip"
+			limit = r.config.Properties[key]
+		}
+		if exceeds(counter{c.broker, key, c.address}, limit) {
+			return key
+		}
+	}
+	return ""
 }
 
 // compare orders profiles by principal, listener, software and broker.

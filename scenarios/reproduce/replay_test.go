@@ -210,6 +210,36 @@ func TestALargeSnapshotIsReducedToOneMachine(t *testing.T) {
 	wantNotes(t, lab, "sample of 61 of the 601 connections of node 8, with 2 of their 2 principals")
 }
 
+func TestASampleThatHidesAnExceededLimitIsRefused(t *testing.T) {
+	t.Parallel()
+	s := &snapshot.Snapshot{Brokers: []snapshot.Broker{{NodeID: 7}}}
+	for i := range 100 {
+		s.Connections = append(s.Connections, connection(0, "User:a", fmt.Sprintf("10.1.0.%d", 1+i%2), "SASL_SSL"))
+	}
+	for _, c := range []struct {
+		key, value string
+		isRefused  bool
+	}{
+		{"max.connections", "99", true},
+		{"max.connections", "100", false},
+		{"max.connections", "19", false}, // the sample exceeds it too
+		{"listener.name.sasl_ssl.max.connections", "99", true},
+		{"max.connections.per.ip", "49", true},
+		{"max.connections.per.ip", "50", false},
+		{"max.connections.per.ip.overrides", "10.1.0.2:49", true},
+		{"max.connections.per.ip.overrides", "10.1.0.3:1", false},
+	} {
+		config, err := serverconfig.FromMap(map[string]string{c.key: c.value})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = PlanReplay(Source{Name: "test"}, config, kafkaversion.Default(), nil, Population{s, 20, 5})
+		if (err != nil) != c.isRefused || err != nil && !strings.Contains(err.Error(), c.key) {
+			t.Errorf("with %s=%s, PlanReplay() = %v, want a refusal: %t", c.key, c.value, err, c.isRefused)
+		}
+	}
+}
+
 func TestAScenarioStaysWithinTheSizeOfALabFile(t *testing.T) {
 	t.Parallel()
 	var c replayCase
