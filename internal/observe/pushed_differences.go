@@ -19,6 +19,11 @@ func PushedDifferences(clients []Pusher, by string) []PushedDifference {
 	return all
 }
 
+// HasComparableInstances reports whether [PushedDifferences] finds an application with several instances.
+func HasComparableInstances(clients []Pusher, by string) bool {
+	return slices.ContainsFunc(groupByApplication(clients, by), func(a application) bool { return len(a.instances) > 1 })
+}
+
 // application is a group of clients that are assumed to be instances of the same program.
 type application struct {
 	name      string

@@ -236,6 +236,9 @@ func TestClientsDiffSeparatesJavaClientKindsAndNoClientIsNoAnswer(t *testing.T) 
 	if !strings.HasPrefix(got.out, "User:orders  apache-kafka-java producer: 2 instances, 1 key differs\n") || strings.Contains(got.out, "not pushed") {
 		t.Errorf("clients diff =\n%s%s, want only the producers' acks", got.out, got.errout)
 	}
+	if got = run(t, "brokerlab", "clients", "diff", "--bootstrap-server", server(clients[1:3])); got.code != 2 {
+		t.Errorf("clients diff of one producer and one consumer = %+v, want status 2", got)
+	}
 	for _, command := range []string{"diff", "lint", "show"} {
 		for _, format := range []string{"table", "json"} {
 			got = run(t, "brokerlab", "clients", command, "--format", format, "--bootstrap-server", server(nil))

@@ -49,7 +49,7 @@ group.instance.id and transactional.id, which must differ.
 Instances of an application are clients with the same software and the same principal. --by uses the client ID, group.id
 or the software alone instead. Java's producers, consumers and Streams are compared separately.
 
-Needs DESCRIBE on the cluster. Exit status: 0 if nothing differs, 2 if no client matches, otherwise 1.`,
+Needs DESCRIBE on the cluster. Exit status: 0 if nothing differs, 2 if no application has two instances, otherwise 1.`,
 		Example: `  brokerlab clients diff --bootstrap-server localhost:9092
   brokerlab clients diff --bootstrap-server localhost:9092 --by group --principal User:orders`,
 		Args: cobra.NoArgs,
@@ -76,10 +76,16 @@ func (o *clientsDiffOptions) print(env cli.Env, clients []observe.Pusher, queryE
 	} else {
 		err = printDifferences(env, diffs)
 	}
-	if err == nil && queryErr == nil && len(diffs) > 0 {
+	switch {
+	case err != nil, queryErr != nil, len(clients) == 0:
+		return err
+	case len(diffs) > 0:
 		return cli.Failed(nil)
+	case !observe.HasComparableInstances(clients, string(o.by)):
+		return cli.NotRun(fmt.Errorf("nothing was compared: with --by %s, no application has two instances. "+
+			"--by software compares all clients of a library", o.by))
 	}
-	return err
+	return nil
 }
 
 // printDifferences prints one table per application. The differences of an application must be adjacent in diffs.
