@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// offsetForLeaderEpoch returns the hooks for OffsetForLeaderEpoch, which looks up the end offset of a leader epoch.
+// offsetForLeaderEpoch looks up the end offset of a leader epoch.
 //
 // Versions: 2-4.
 // Needs: CLUSTER_ACTION on CLUSTER, or else DESCRIBE on each TOPIC.
