@@ -139,7 +139,8 @@ func TestAQuotaOrDENYBesideAProgramNeedsADeclaredUser(t *testing.T) {
 nodes: {b: {kind: broker, config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}}}
 subnets: {dc: {cidr: 10.1.0.0/24}}
 users: {admin: {}, alice: {}, payments: {}}
-clients: {a: {count: 1, from: dc, listener: SASL_PLAINTEXT, user: alice}}
+topics: {t: {}}
+clients: {a: {count: 1, from: dc, listener: SASL_PLAINTEXT, user: alice, app: java-producer, topic: t, properties: {request.timeout.ms: 3000}}}
 steps: [` + step + `, {exec: {in: dc, cmd: x}}, {connect: a, until: {connected: 1}}]
 `
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

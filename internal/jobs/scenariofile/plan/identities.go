@@ -30,12 +30,18 @@ func (p *Plan) identities() []identity {
 	for i := range all {
 		id := &all[i]
 		id.Clients = &p.File.Scenario.Clients[i]
-		id.uncertain = id.App != nil && len(id.App.Properties) > 0
+		id.uncertain = id.App != nil && slices.ContainsFunc(slices.Collect(maps.Keys(id.App.Properties)), mayChangeIdentity)
 		for _, config := range configs {
 			id.authenticate(config)
 		}
 	}
 	return all
+}
+
+// mayChangeIdentity reports whether a client's property can give it another principal or client ID.
+func mayChangeIdentity(key string) bool {
+	area, _, _ := strings.Cut(key, ".")
+	return key == "client.id" || slices.Contains([]string{"sasl", "security", "ssl"}, area)
 }
 
 // principalConfigs returns the settings that decide principals, once for each change of them.
