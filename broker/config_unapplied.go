@@ -35,7 +35,7 @@ func (b *Broker) checkUnapplied(ctx context.Context) error {
 		return b.cfg.checkJavaPolicies()
 	}
 	return errors.Join(b.cfg.checkJavaPolicies(),
-		b.checkTopicDefaults(ctx, "give it to brokerlab engine --set",
+		b.checkTopicDefaults(ctx, "give it to brokerlab engine --set, and remove it here",
 			"cleanup.policy", "max.message.bytes", "message.timestamp.after.max.ms", "message.timestamp.before.max.ms",
 			"message.timestamp.type", "retention.bytes", "retention.ms"))
 }
@@ -74,8 +74,8 @@ func (b *Broker) checkTopicDefaults(ctx context.Context, remedy string, names ..
 		isAssumed := b.isProxy() && equals(*config.Default)
 		switch {
 		case err != nil && !isAssumed:
-			errs = append(errs, fmt.Errorf("%s is %s, but the engine's value cannot be read (%w): "+
-				"remove it here, because only the engine applies it", key, static.Static[key], err))
+			errs = append(errs, fmt.Errorf("%s is %s, but the engine's value cannot be read (%w): %s",
+				key, static.Static[key], err, remedy))
 		case err == nil && !isDynamic && !equals(remote):
 			errs = append(errs, fmt.Errorf("%s is %s, but topics get %s as %s from the engine: %s",
 				key, static.Static[key], remote, config.Name, remedy))
