@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
@@ -81,8 +82,8 @@ func UnusedVariables(properties map[string]string) (names []string) {
 	return names
 }
 
-// UnusedAccessVariables returns those [UnusedVariables] that set the listeners, their protocols or the authorizer,
-// which decide who gets in, while properties lacks that config.
+// UnusedAccessVariables returns those [UnusedVariables] that decide who gets in, such as the listeners or the
+// authorizer, while properties lacks that config.
 func UnusedAccessVariables(properties map[string]string) []string {
 	return slices.DeleteFunc(UnusedVariables(properties), func(name string) bool {
 		key := anyImageKey(name)
@@ -90,6 +91,7 @@ func UnusedAccessVariables(properties map[string]string) []string {
 			key = keyListeners
 		}
 		_, isConfigured := properties[key]
-		return isConfigured || !slices.Contains([]string{keyListeners, keyProtocolMap, "authorizer.class.name"}, key)
+		_, key, _ = kafkaconfig.SplitListener(key)
+		return isConfigured || !slices.Contains([]string{keyListeners, keyProtocolMap, keyClientAuth, keyAuthorizer}, key)
 	})
 }

@@ -127,3 +127,11 @@ func TestAdvertisedListenersAndProtocolsDecideWhoGetsIn(t *testing.T) {
 		}
 	}
 }
+
+func TestARequiredClientCertificateDecidesWhoGetsIn(t *testing.T) {
+	t.Setenv("KAFKA_LISTENER_NAME_OUTSIDE_SSL_CLIENT_AUTH", "required")
+	t.Setenv("KAFKA_SSL_CLIENT_AUTH", "required")
+	if got := UnusedAccessVariables(map[string]string{"listeners": "SSL://:9093"}); len(got) != 2 {
+		t.Errorf("UnusedAccessVariables() = %q, want both variables", got)
+	}
+}
