@@ -94,11 +94,8 @@ func PlanReplay(
 	}
 	hasACLs := len(source.Rules) > 0
 	r.remapAddresses(hasACLs)
-	exceeded := r.exceededLimit()
-	r.reduceToFit()
-	if exceeded != "" && r.exceededLimit() == "" {
-		return nil, fmt.Errorf("the snapshot's connections exceed %s, but the part that fits a scenario does not, and would pass: "+
-			"raise --max-clients and --max-brokers, or raise that limit with --set", exceeded)
+	if err := r.reduceWithoutHidingLimits(); err != nil {
+		return nil, err
 	}
 	if !hasACLs || !config.ListenersSet && config.Authorizer == "" {
 		// without this, copyAccessConfig would add a needless note that the authorizer is not set

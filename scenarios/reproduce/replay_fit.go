@@ -2,6 +2,7 @@ package reproduce
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -89,8 +90,27 @@ func (r *replayPlanner) reduceToFit() {
 	}
 }
 
-// exceededLimit returns the key of a connection limit that a broker's clients exceed, or "".
-func (r *replayPlanner) exceededLimit() string {
+// reduceWithoutHidingLimits is [replayPlanner.reduceToFit], but returns an error if the remaining clients keep to a
+// connection limit that the snapshot exceeds.
+func (r *replayPlanner) reduceWithoutHidingLimits() error {
+	remedy := "raise that limit with --set, because a lab file cannot hold all connections"
+	if fitsFile(r.clients, oneSubnet) {
+		remedy = "raise --max-clients and --max-brokers, or raise that limit with --set"
+	}
+	hidden := r.exceededLimits()
+	r.reduceToFit()
+	for key := range r.exceededLimits() {
+		delete(hidden, key)
+	}
+	if len(hidden) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the snapshot's connections exceed %s, but the part that a scenario would keep does not: %s",
+		strings.Join(slices.Sorted(maps.Keys(hidden)), " and "), remedy)
+}
+
+// exceededLimits returns the keys of the connection limits that a broker's clients exceed.
+func (r *replayPlanner) exceededLimits() map[string]bool {
 	type counter struct {
 		broker  int
 		key     string
@@ -102,27 +122,25 @@ func (r *replayPlanner) exceededLimit() string {
 		overrides[cmp.Or(r.remappedAddresses[l.address], l.address)] = l.limit
 	}
 	counts := map[counter]int{}
-	exceeds := func(c counter, limit string) bool {
+	exceeded := map[string]bool{}
+	count := func(c counter, limit string) {
 		counts[c]++
-		most, err := strconv.Atoi(limit)
-		return err == nil && counts[c] > most
+		if most, err := strconv.Atoi(limit); err == nil && counts[c] > most {
+			exceeded[c.key] = true
+		}
 	}
 	for _, c := range r.clients {
 		for _, key := range []string{"max.connections", "listener.name." + strings.ToLower(c.listener) + ".max.connections"} {
-			if exceeds(counter{broker: c.broker, key: key}, r.config.Properties[key]) {
-				return key
-			}
+			count(counter{broker: c.broker, key: key}, r.config.Properties[key])
 		}
 		key, limit := overridesKey, overrides[c.address]
 		if limit == "" {
 			key = "max.connections.per.ip"
 			limit = r.config.Properties[key]
 		}
-		if exceeds(counter{c.broker, key, c.address}, limit) {
-			return key
-		}
+		count(counter{c.broker, key, c.address}, limit)
 	}
-	return ""
+	return exceeded
 }
 
 // compare orders profiles by principal, listener, software and broker.

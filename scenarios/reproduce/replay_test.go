@@ -229,7 +229,9 @@ func TestASampleThatHidesAnExceededLimitIsRefused(t *testing.T) {
 		{"max.connections.per.ip.overrides", "10.1.0.2:49", true},
 		{"max.connections.per.ip.overrides", "10.1.0.3:1", false},
 	} {
-		config, err := serverconfig.FromMap(map[string]string{c.key: c.value})
+		properties := map[string]string{"max.connections": "10"} // which the sample exceeds too
+		properties[c.key] = c.value
+		config, err := serverconfig.FromMap(properties)
 		if err != nil {
 			t.Fatal(err)
 		}
