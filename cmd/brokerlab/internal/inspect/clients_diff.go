@@ -82,8 +82,11 @@ func (o *clientsDiffOptions) print(env cli.Env, clients []observe.Pusher, queryE
 	case len(diffs) > 0:
 		return cli.Failed(nil)
 	case !observe.HasComparableInstances(clients, string(o.by)):
-		return cli.NotRun(fmt.Errorf("nothing was compared: with --by %s, no application has two instances. "+
-			"--by software compares all clients of a library", o.by))
+		remedy := "Start a second instance, or widen the filters"
+		if observe.HasComparableInstances(clients, "software") {
+			remedy = "Use --by software"
+		}
+		return cli.NotRun(fmt.Errorf("nothing was compared: with --by %s, no application has two instances. %s", o.by, remedy))
 	}
 	return nil
 }
