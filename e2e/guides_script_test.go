@@ -48,12 +48,19 @@ func guideScript(blocks []guideBlock, dir string) string {
 	return script.String()
 }
 
+// unwrapCauses puts each cause on one line. Where a cause wraps depends on how many clients it names.
+func unwrapCauses(output string) string {
+	wrapped := regexp.MustCompile(`(?m)^ {2}cause: .*(?:\n {9}.*)+`)
+	return wrapped.ReplaceAllStringFunc(output, func(cause string) string { return strings.ReplaceAll(cause, "\n", "") })
+}
+
 // missingLines returns the shown lines that the real output lacks. Spacing, words with digits and their units may differ,
 // and an ellipsis matches anything.
 func missingLines(shown, actual string) []string {
 	unit := regexp.MustCompile(`^(ns|µs|ms|s|min|h|B|[kKMG]i?B)\W*$`)
+	actual = unwrapCauses(actual)
 	var missing []string
-	for line := range strings.Lines(shown) {
+	for line := range strings.Lines(unwrapCauses(shown)) {
 		var words []string
 		number := false
 		for word := range strings.FieldsSeq(line) {
@@ -89,5 +96,16 @@ func TestShownOutputMayDifferOnlyInNumbersAndSpacing(t *testing.T) {
 	actual := "LIMIT     USED\n3 specs in 950 ms: 3 passed\nreport: /tmp/x y\n1 spec passed\n"
 	if got, want := missingLines(shown, actual), []string{"1 spec kept", "LIMIT"}; !slices.Equal(got, want) {
 		t.Errorf("missingLines = %q, want %q", got, want)
+	}
+}
+
+func TestAShownCauseMayWrapAtAnotherWord(t *testing.T) {
+	t.Parallel()
+	shown := "  cause: ... could not connect: the limit\n         is reached.\n"
+	if got := missingLines(shown, "  cause: 3 of 4 clients could not connect:\n         the limit is reached.\n  more\n"); len(got) > 0 {
+		t.Errorf("missingLines = %q, want none", got)
+	}
+	if got := missingLines(shown, "  cause: clients could not connect: the limit\n  is reached.\n"); len(got) != 1 {
+		t.Errorf("missingLines = %q, want the cause, because its end is on another line of the output", got)
 	}
 }
