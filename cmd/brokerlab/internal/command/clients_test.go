@@ -150,8 +150,13 @@ func TestHostileConfigurationsAreShownSafely(t *testing.T) {
 		},
 	})
 	hostile.Connections, hostile.More = -7, -1
+	// A second instance with another value gives diff something to show.
+	other := pushingClient(2, strings.Repeat("\x1b[2Jé", 300), protocol.DescribeClientConfigsResponseConfiguration{
+		Entries: []protocol.DescribeClientConfigsResponseEntry{{Key: "\x1b]0;x\a", Value: "\x1b[2J"}, {Key: "acks", Value: "all"}},
+	})
+	clients := []protocol.DescribeClientConfigsResponseClient{hostile, other, {}}
 	c := admintest.Start(t, brokerWithAPI(1, protocol.DefaultDescribeClientConfigsKey, func(kmsg.Request) kmsg.Response {
-		return &protocol.DescribeClientConfigsResponse{NodeID: 1, NextID: -3, Clients: []protocol.DescribeClientConfigsResponseClient{hostile, {}}}
+		return &protocol.DescribeClientConfigsResponse{NodeID: 1, NextID: -3, Clients: clients}
 	}))
 	for _, words := range [][]string{{"list"}, {"show"}, {"show", "--all"}, {"diff"}, {"lint"}, {"list", "--format", "json"}, {"show", "--format", "json"}, {"diff", "--format", "json"}} {
 		got := run(t, append([]string{"brokerlab", "clients", "--bootstrap-server", c.Addr(0)}, words...)...)
