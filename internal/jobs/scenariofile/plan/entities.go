@@ -74,10 +74,6 @@ func (e *entityCheck) report(step *Step, refuse bool, format string, args ...any
 	case e.hasBalancer:
 		to = &e.doubts
 	}
-	addOnce(to, step, format, args...)
-}
-
-func addOnce(to *[]string, step *Step, format string, args ...any) {
 	if text := step.At.String() + ": " + fmt.Sprintf(format, args...); !slices.Contains(*to, text) {
 		*to = append(*to, text)
 	}
@@ -185,7 +181,7 @@ func (e *entityCheck) withPrincipal(step *Step, name string, restricts bool) []i
 		slices.ContainsFunc(e.File.ACLs, func(a topology.ACL) bool { return a.Principal == name })
 	mayBeMisspelled := restricts && !declared
 	if mayBeMisspelled && e.others && !e.uncertain {
-		addOnce(&e.doubts, step, "no group has the principal %.200q%s. If a program logs in with it, add it to users", name, hint)
+		e.doubt("%s: no group has the principal %.200q%s. If a program logs in with it, add it to users", step.At, name, hint)
 		return nil
 	}
 	e.report(step, mayBeMisspelled, "no group has the principal %.200q%s", name, hint)

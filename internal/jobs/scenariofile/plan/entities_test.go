@@ -134,22 +134,14 @@ func TestAQuotaOrDENYBesideAProgramNeedsADeclaredUser(t *testing.T) {
 	for step, want := range map[string]int{
 		quota("alice"): 0, quota("payments"): 0, quota("billing"): 1, deny("alice"): 0, deny("payments"): 0, deny("alcie"): 1,
 	} {
-		path := filepath.Join(t.TempDir(), "s.yaml")
-		text := `name: s
+		p := mustPlan(t, `name: s
 nodes: {b: {kind: broker, config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}}}
 subnets: {dc: {cidr: 10.1.0.0/24}}
 users: {admin: {}, alice: {}, payments: {}}
 topics: {t: {}}
 clients: {a: {count: 1, from: dc, listener: SASL_PLAINTEXT, user: alice, app: java-producer, topic: t, properties: {request.timeout.ms: 3000}}}
-steps: [` + step + `, {exec: {in: dc, cmd: x}}, {connect: a, until: {connected: 1}}]
-`
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		p, err := Load(path, Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
+steps: [`+step+`, {exec: {in: dc, cmd: x}}, {connect: a, until: {connected: 1}}]
+`)
 		if len(p.Unchecked) != want {
 			t.Errorf("with %s, Unchecked = %q, want %d lines", step, p.Unchecked, want)
 		}
