@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
 // The limits on the number of client groups and on the bytes that they take in a lab file. A whole lab file may have
@@ -93,11 +95,15 @@ func (r *replayPlanner) reduceToFit() {
 // reduceWithoutHidingLimits is [replayPlanner.reduceToFit], but returns an error if the remaining clients keep to a
 // connection limit that the snapshot exceeds.
 func (r *replayPlanner) reduceWithoutHidingLimits() error {
+	hidden := r.exceededLimits()
+	if len(hidden) == 0 {
+		r.reduceToFit()
+		return nil
+	}
 	remedy := "raise that limit with --set, because a lab file cannot hold all connections"
 	if fitsFile(r.clients, oneSubnet) {
 		remedy = "raise --max-clients and --max-brokers, or raise that limit with --set"
 	}
-	hidden := r.exceededLimits()
 	r.reduceToFit()
 	for key := range r.exceededLimits() {
 		delete(hidden, key)
@@ -130,12 +136,12 @@ func (r *replayPlanner) exceededLimits() map[string]bool {
 		}
 	}
 	for _, c := range r.clients {
-		for _, key := range []string{"max.connections", "listener.name." + strings.ToLower(c.listener) + ".max.connections"} {
+		for _, key := range []string{quota.MaxConnections.String(), quota.ListenerMaxConnections.Key(c.listener)} {
 			count(counter{broker: c.broker, key: key}, r.config.Properties[key])
 		}
 		key, limit := overridesKey, overrides[c.address]
 		if limit == "" {
-			key = "max.connections.per.ip"
+			key = quota.MaxConnectionsPerIP.String()
 			limit = r.config.Properties[key]
 		}
 		count(counter{c.broker, key, c.address}, limit)
