@@ -96,6 +96,16 @@ func TestServiceLinksAreSkippedAndConfigsThatResembleThemAreKept(t *testing.T) {
 	expectSettings()
 }
 
+// wantUnusedAccessVariables takes the expected names, and the properties that must give them.
+func wantUnusedAccessVariables(t *testing.T, cases map[string]map[string]string) {
+	t.Helper()
+	for want, properties := range cases {
+		if got := strings.Join(UnusedAccessVariables(properties), " "); got != want {
+			t.Errorf("UnusedAccessVariables(%v) = %q, want %q", properties, got, want)
+		}
+	}
+}
+
 func TestOnlyVariablesForMissingListenersOrAMissingAuthorizerDecideWhoGetsIn(t *testing.T) {
 	for _, name := range []string{
 		"KAFKA_COMPRESSION_TYPE", "KAFKA_SASL_JAAS_CONFIG", "KAFKA_SSL_TRUSTSTORE_LOCATION",
@@ -103,29 +113,21 @@ func TestOnlyVariablesForMissingListenersOrAMissingAuthorizerDecideWhoGetsIn(t *
 	} {
 		t.Setenv(name, "x")
 	}
-	for want, properties := range map[string]map[string]string{
+	wantUnusedAccessVariables(t, map[string]map[string]string{
 		"KAFKA_AUTHORIZER_CLASS_NAME KAFKA_LISTENERS": {"log.dirs": "/data"},
 		"KAFKA_AUTHORIZER_CLASS_NAME":                 {"listeners": "y"},
 		"":                                            {"listeners": "y", "authorizer.class.name": ""},
-	} {
-		if got := strings.Join(UnusedAccessVariables(properties), " "); got != want {
-			t.Errorf("UnusedAccessVariables(%v) = %q, want %q", properties, got, want)
-		}
-	}
+	})
 }
 
 func TestAdvertisedListenersAndProtocolsDecideWhoGetsIn(t *testing.T) {
 	t.Setenv("KAFKA_ADVERTISED_LISTENERS", "SASL_SSL://kafka:9093")
 	t.Setenv("KAFKA_LISTENER_SECURITY_PROTOCOL_MAP", "PLAINTEXT:SASL_PLAINTEXT")
-	for want, properties := range map[string]map[string]string{
+	wantUnusedAccessVariables(t, map[string]map[string]string{
 		"KAFKA_ADVERTISED_LISTENERS KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": nil,
 		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP":                            {"listeners": "PLAINTEXT://:9092"},
 		"":                                                                {"listeners": "y", "listener.security.protocol.map": "z"},
-	} {
-		if got := strings.Join(UnusedAccessVariables(properties), " "); got != want {
-			t.Errorf("UnusedAccessVariables(%v) = %q, want %q", properties, got, want)
-		}
-	}
+	})
 }
 
 func TestARequiredClientCertificateDecidesWhoGetsIn(t *testing.T) {
