@@ -1,7 +1,7 @@
 package kit
 
 import (
-	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -36,19 +36,31 @@ var ports struct { //nolint:gochecknoglobals // all tests of a process must shar
 func FreePort() int {
 	ports.Lock()
 	defer ports.Unlock()
-	var listen net.ListenConfig
 	for range 2 * portCount {
 		if ports.next == len(ports.owned) && !claimBlock() {
 			ports.next = 0
 		}
 		port := ports.owned[ports.next]
 		ports.next++
-		l, err := listen.Listen(context.Background(), "tcp", ":"+strconv.Itoa(port))
-		if err == nil && l.Close() == nil {
+		if canListen(port) {
 			return port
 		}
 	}
 	panic(fmt.Sprintf("there is no free port from %d to %d", firstPort, firstPort+portCount))
+}
+
+// canListen reports whether a port is free, by listening on it for a moment.
+func canListen(port int) bool {
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{Port: port})
+	if err != nil {
+		return false
+	}
+	// A child process that starts now holds the socket until its exec, so Close alone would leave it listening.
+	socket, err := l.SyscallConn()
+	if err == nil {
+		err = socket.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RD) }) // only Linux supports this
+	}
+	return errors.Join(err, l.Close()) == nil
 }
 
 // claimBlock claims a block of ports that no process holds yet, by locking the block's file, and reports whether there

@@ -2,10 +2,14 @@ package kit
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -49,6 +53,28 @@ func TestProcessesAreNeverGivenTheSamePort(t *testing.T) {
 	for range 2 * blockSize {
 		if port := FreePort(); slices.Contains(childPorts, port) {
 			t.Fatalf("port %d was given to two processes", port)
+		}
+	}
+}
+
+func TestNoStartingChildProcessHoldsAFreePort(t *testing.T) {
+	t.Parallel()
+	var children sync.WaitGroup
+	var stop atomic.Bool
+	for range 4 {
+		children.Go(func() {
+			for !stop.Load() {
+				_ = exec.CommandContext(t.Context(), "true").Run()
+			}
+		})
+	}
+	defer children.Wait()
+	defer stop.Store(true)
+	for range 3 * blockSize {
+		port := FreePort()
+		if conn, err := net.Dial("tcp", "127.0.0.1:"+strconv.Itoa(port)); err == nil {
+			_ = conn.Close()
+			t.Fatalf("port %d still accepts connections", port)
 		}
 	}
 }
