@@ -13,6 +13,7 @@ env:
   BROKERLAB_PACKAGE: ""
   ACLS: kafka # the file or directory with one cluster's ACLs and broker settings
   # Further flags for both diff and lint, such as "--exclude *.tpl --exclude staging/*".
+  # If the files do not show the cluster's Kafka version, a change of a CIDR host needs it: "--kafka-version 4.4".
   # They are split at white space. The shell expands no patterns and removes no quotes.
   ACL_FLAGS: ""
 jobs:

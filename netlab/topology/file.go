@@ -35,9 +35,12 @@ type File struct {
 	Topics map[string]FileTopic `json:"topics,omitempty"`
 	// ACLs to create when the lab comes up. They are numbered from 1, before those of "acl-file".
 	ACLs []FileACL `json:"acls,omitempty"`
-	// A file of further ACLs, relative to the lab file: the output of kafka-acls.sh --list, or another format that
-	// brokerlab acls import reads.
+	// A file or directory of further ACLs, relative to the lab file: anything that brokerlab acls explain reads. It is
+	// read with the settings and the Kafka version of the broker's config-file.
 	ACLFile string `json:"acl-file,omitempty"`
+	// The Kafka release of the cluster whose ACLs these are, such as 3.9 or 4.4. CIDR hosts match only from 4.4 on.
+	// Default: that of the config-file, else that of the lab's broker.
+	KafkaVersion string `json:"kafka-version,omitempty" jsonschema:"oneof_type=string;number"`
 	// ACLs of the reproduced cluster that match no client there and are not created in the lab: those with CIDR hosts
 	// before Kafka 4.4. "brokerlab check" lists them as not exercised. As in Kafka, they still turn
 	// allow.everyone.if.no.acl.found off for their resources.

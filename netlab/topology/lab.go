@@ -15,7 +15,11 @@ type Lab struct {
 	Users   []User   `json:"users"`
 	Topics  []Topic  `json:"topics,omitempty"`
 	ACLs    []ACL    `json:"acls,omitempty"`    // the ACLs written in the lab file itself
-	ACLFile string   `json:"aclFile,omitempty"` // the path of a file with further ACLs
+	ACLFile string   `json:"aclFile,omitempty"` // the path of a file or directory with further ACLs
+
+	// KafkaVersion is the release of the cluster whose ACLs these are, if the file states it, at KafkaVersionAt.
+	KafkaVersion   string `json:"-"`
+	KafkaVersionAt string `json:"-"`
 
 	TLS TLS `json:"tls,omitzero"`
 

@@ -66,6 +66,10 @@ func (f *File) resolve(r *reporter, dir string) *Lab {
 	lab.Topics = res.resolveTopics(f)
 	lab.ACLs = res.resolveACLs("acls", f.ACLs)
 	lab.ACLFile = res.resolveSideFile("acl-file", f.ACLFile)
+	if f.KafkaVersion != "" {
+		at := res.position("kafka-version")
+		lab.KafkaVersion, lab.KafkaVersionAt = f.KafkaVersion, fmt.Sprintf("%s:%d", at.File, at.Line)
+	}
 	lab.OmittedACLs = res.resolveACLs("omitted-acls", f.OmittedACLs)
 	lab.ACLPositions = res.itemPositions("acls", len(f.ACLs))
 	omittedPositions := res.itemPositions("omitted-acls", len(f.OmittedACLs))

@@ -47,7 +47,7 @@ func (r *resolver) resolveSideFile(key, name string) string {
 		r.errorAt(key, "%v", refusal)
 	case err != nil:
 		r.errorAt(key, "read %s: %v", key, err)
-	case !info.Mode().IsRegular():
+	case !info.Mode().IsRegular() && (!info.IsDir() || key != "acl-file"):
 		r.errorAt(key, "%s is not a file", name)
 	default:
 		return name

@@ -91,13 +91,10 @@ func (s *Setup) copyAccessConfig(config *serverconfig.Config) error {
 			s.Config[key] = value
 		}
 	}
-	hasWarning := slices.ContainsFunc(aclsource.AuthorizerWarnings(config), func(warning string) bool {
-		return slices.Contains(s.Notes, warning)
-	})
 	if config.IgnoresACLs() || config.Authorizer == "" && !config.ListenersSet {
 		others := slices.DeleteFunc(s.Notes, func(note string) bool { return note == aclsource.NoAuthorizer })
 		s.Notes = slices.Insert(others, 0, serverconfig.IgnoredACLs) // a lab file keeps only the first notes
-	} else if cmp.Or(config.Authorizer, broker.StandardAuthorizer) != broker.StandardAuthorizer && !hasWarning {
+	} else if cmp.Or(config.Authorizer, broker.StandardAuthorizer) != broker.StandardAuthorizer {
 		s.addNote("authorizer.class.name is %s: the lab has Kafka's StandardAuthorizer", config.Authorizer)
 	}
 	admin := serverconfig.Listener{

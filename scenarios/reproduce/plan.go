@@ -49,8 +49,10 @@ type Setup struct {
 	Topics    []topology.Topic
 	Rules     []acl.Binding // the ACLs that the lab creates, which excludes those in Omitted
 	RulesFile string
-	Expect    []Row
-	Notes     []string // assumptions, and how the lab differs from the cluster
+	// KafkaVersion is the release that the cluster runs, or "" if it is not known.
+	KafkaVersion string
+	Expect       []Row
+	Notes        []string // assumptions, and how the lab differs from the cluster
 
 	Omitted []acl.Binding // ACLs that the cluster does not apply, or whose CIDR host or full Kerberos name matches no client
 	Gaps    []Gap         // the ACLs that no decision in the Expect field exercises
@@ -133,6 +135,9 @@ func planWithClients(
 		if !slices.ContainsFunc(warnings, func(given string) bool { return strings.HasSuffix(given, w) }) {
 			s.Notes = append(s.Notes, w)
 		}
+	}
+	if version.Known {
+		s.KafkaVersion = version.Name
 	}
 	s.splitACLs(source, config, version)
 	if !config.ListenersSet && config.Properties["advertised.listeners"] == "" {

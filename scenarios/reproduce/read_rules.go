@@ -5,8 +5,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 )
 
-// ReadRules reads a file of ACLs in any format of package aclfile, and detects the format. It returns an error if it
-// can read only a part of the file.
+// ReadRules reads a file or directory of ACLs, and detects the formats. It returns an error if it can read only a part.
 func ReadRules(path string) ([]acl.Binding, error) {
 	entries, err := aclsource.ReadWhole(path)
 	if err != nil {

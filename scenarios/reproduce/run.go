@@ -73,8 +73,8 @@ func (r *Run) doubt() error {
 		}
 		return fmt.Errorf("no decision was checked; for %d of %d the reason is: %s",
 			reason.Count, len(r.Results), reason.Text)
-	case r.RequireCoverage && aclsource.MissingACLs(r.Notes) != "":
-		return fmt.Errorf("%s\n--require-coverage needs all: run lab init again with the output of kafka-acls.sh --list, or with --exclude for files that are not applied",
+	case aclsource.MissingACLs(r.Notes) != "":
+		return fmt.Errorf("%s\nRun lab init again with the output of kafka-acls.sh --list, or with --exclude for files that are not applied",
 			textfmt.Printable(aclsource.MissingACLs(r.Notes)))
 	case r.RequireCoverage && r.AssumesACLs:
 		return errors.New("--require-coverage needs the cluster's ACLs, which could not be read: " +

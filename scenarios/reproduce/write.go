@@ -27,6 +27,9 @@ func (s *Setup) yaml(sideFileNames map[string]string) []byte {
 	line("# yaml-language-server: $schema=https://raw.githubusercontent.com/brokerlab/brokerlab/main/docs/lab.schema.json")
 	s.writeUsage(line)
 	line("name: %s", textfmt.YAMLQuote(s.Name))
+	if s.KafkaVersion != "" {
+		line("kafka-version: %s", textfmt.YAMLQuote(s.KafkaVersion))
+	}
 	s.writeNotes(line)
 	s.writeNode(line)
 	s.writeSubnets(line)

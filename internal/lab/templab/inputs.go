@@ -2,6 +2,7 @@ package templab
 
 import (
 	"cmp"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -38,6 +39,12 @@ func InputsOf(lab *topology.Lab) Inputs {
 	in := Inputs{Files: slices.Clone(lab.Files)}
 	for i := range lab.Nodes {
 		in.addNode(&lab.Nodes[i])
+	}
+	if lab.ACLFile != "" { // it may be a directory
+		_ = filepath.WalkDir(lab.ACLFile, func(path string, _ fs.DirEntry, _ error) error { // the lab reports an error
+			in.Files = append(in.Files, path)
+			return nil
+		})
 	}
 	slices.Sort(in.Files)
 	slices.Sort(in.Variables)

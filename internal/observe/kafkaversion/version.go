@@ -144,6 +144,19 @@ func ForNode(build string) Version {
 	return Version{Name: release, CIDR: !kafkahome.Before(build, 4, 4), Known: true, Source: FromFlag}
 }
 
+// ForLab returns the version that the key kafka-version of a lab file states at a place. It takes any [Version.Name].
+func ForLab(name, place string) (Version, error) {
+	if name == before40 || name == before44 {
+		return Version{Name: name, Known: true, Source: place}, nil
+	}
+	v, err := parseFlag(strings.TrimSuffix(name, " or later"))
+	if err != nil {
+		return v, fmt.Errorf("%s: %s", place, strings.Replace(err.Error(), FromFlag, "kafka-version", 1))
+	}
+	v.Source = place
+	return v, nil
+}
+
 func parseFlag(flag string) (Version, error) {
 	name := strings.TrimSpace(flag)
 	major, minor, ok := parseRelease(name)

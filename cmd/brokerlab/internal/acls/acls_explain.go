@@ -49,8 +49,8 @@ With the broker's settings, the answer is that cluster's. Without an authorizer,
 client listener gives the principal, if Strimzi ignores its KafkaUser, or if settings without an authorizer may be incomplete or
 another cluster's.
 
-CIDR hosts match addresses only from Kafka 4.4 on. When one affects the decision, the output names the Kafka version. The address
-is shown as Kafka prints it, because exact hosts are compared with that text.
+CIDR hosts match addresses only from Kafka 4.4 on. If the version is not known and changes the answer, the output has both
+answers and the exit status is 2. The address is shown as Kafka prints it, because exact hosts are compared with that text.
 
 --batch reads many requests from a CSV file with the columns principal, host, operation, resourceType, resourceName and,
 optionally, listener. Their order and case and the separator do not matter. Other columns and empty rows are skipped.
@@ -67,16 +67,16 @@ Without ACLs, it lists the denials as they were logged. The text has at most 50 
 failed logins, TLS handshakes and refusals by per-IP limits in a server log, which do not change the exit status.
 
 Needs DESCRIBE on the cluster, if one is given. Exit status: 0 allowed (in a batch or log: all), 1 denied, 2 the request or the ACLs
-cannot be read, unread ACLs mention the principal, no such client can connect, or the log cannot tell.`,
-		Example: withExampleFiles(`  brokerlab acls explain acls.txt \
+cannot be read, the version, unread ACLs or another authorizer may change the answer, no such client can connect, or the log cannot tell.`,
+		Example: withExampleFiles(`  brokerlab acls explain acls.txt --kafka-version 4.4 \
     --principal User:billing --host 10.20.30.7 --operation Read --topic orders
-  brokerlab acls explain acls.txt \
+  brokerlab acls explain acls.txt --kafka-version 4.4 \
     --properties server.properties --listener MACHINES \
     --principal CN=billing,OU=Services,O=Example \
     --host 2001:db8:20:30::7 --operation Describe --topic audit-1
   brokerlab acls explain acls.txt --kafka-version 3.9.1 \
     --batch questions.csv || true
-  brokerlab acls explain acls.txt --log kafka-authorizer.log || true`),
+  brokerlab acls explain acls.txt --kafka-version 4.4 --log kafka-authorizer.log || true`),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env))
 		},
@@ -116,14 +116,14 @@ func (o *explainOptions) run(ctx context.Context, env cli.Env) error {
 		return cmp.Or(announce(env, setup), o.explainLog(ctx, env, setup, nil))
 	}
 	answers, err := o.decideRequests(setup)
-	if len(answers) == 0 && errors.Is(err, aclexplain.ErrUnread) { // it names the file that matters
+	if len(answers) == 0 && errors.Is(err, aclsource.ErrUnread) { // it names the file that matters
 		return err
 	}
 	if failed := announce(env, setup); failed != nil {
 		return failed
 	}
 	if len(answers) > 0 {
-		return cmp.Or(o.print(env, setup, answers), err, failureOf(answers))
+		return cmp.Or(o.print(env, setup, answers), err, aclexplain.CheckVersion(setup, answers), failureOf(answers))
 	}
 	if info, _ := os.Stat(o.batch); info != nil && info.Mode().IsRegular() { // it may be a log; a pipe cannot be read again
 		o.logs = cli.Logs{o.batch}
@@ -134,6 +134,9 @@ func (o *explainOptions) run(ctx context.Context, env cli.Env) error {
 
 // explainLog is --log. asBatch is the error of reading the file as CSV, if that was tried.
 func (o *explainOptions) explainLog(ctx context.Context, env cli.Env, setup *aclsource.Setup, asBatch error) error {
+	if err := setup.CheckAuthorizer(); err != nil {
+		return err
+	}
 	note := cli.Noting(env.Stderr)
 	log, err := o.logs.ReadDenials(ctx, env)
 	if errors.Is(err, kafkalog.ErrNoEntry) {
@@ -161,10 +164,10 @@ func (o *explainOptions) explainLog(ctx context.Context, env cli.Env, setup *acl
 	if aclexplain.MayLackDenial(log, answers) {
 		note(aclexplain.UnseenDenial)
 	}
-	if errors.Is(unproven, aclexplain.ErrUnread) {
+	if errors.Is(unproven, aclsource.ErrUnread) {
 		return cmp.Or(err, unproven)
 	}
-	return cmp.Or(err, failureOf(answers), unproven)
+	return cmp.Or(err, aclexplain.CheckVersion(setup, answers), failureOf(answers), unproven)
 }
 
 // failureOf returns an error with the status for a denial if a request fails.

@@ -84,7 +84,7 @@ func contextRows(v kafkaversion.Version, a *aclexplain.Answer) (rows []textRow) 
 	case v.Known && !v.Mixed:
 		rows = append(rows, textRow{"version", v.String() + ": CIDR hosts match addresses"})
 	default:
-		rows = append(rows, textRow{"version", v.String() + ": CIDR hosts match addresses; --kafka-version sets another"}, textRow{"before 4.4", otherText(a)})
+		rows = append(rows, textRow{"version", v.String() + ": CIDR hosts match addresses"}, textRow{"before 4.4", otherText(a)})
 	}
 	for _, note := range a.Notes {
 		rows = append(rows, textRow{"note", textfmt.Printable(note)})

@@ -121,7 +121,7 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
-	o.copyOnly, o.ignoreSettings = true, true
+	o.copyOnly, o.ignoreSettings, o.writes = true, true, true
 	loaded, err := o.load(ctx, env)
 	if err != nil {
 		return err

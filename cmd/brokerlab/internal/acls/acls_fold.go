@@ -33,12 +33,12 @@ func newACLsFold(env cli.Env) *cobra.Command {
 addresses. Before anything is printed, both versions are evaluated for every address at or next to the end of a range; standard
 error shows how many. Hosts that never match stay as they are ("acls lint" lists them), and so do exact hosts with a zone.
 
-CIDR hosts match nobody before Kafka 4.4, so fold refuses to run for such a version. To create the result, a cluster needs
-metadata.version 4.4-IV1.
+CIDR hosts match nobody before Kafka 4.4, so fold refuses to run for such a version. If the version is not known and changes
+what the result decides, give it with --kafka-version. To create the result, a cluster needs metadata.version 4.4-IV1.
 
 The ACLs come from a cluster or from files (- is standard input), and are printed in the format --to. Exit status: 0 printed, 2 refused or failed.`,
-		Example: withExampleFiles(`  brokerlab acls fold acls.txt
-  brokerlab acls fold acls.txt --to jsonl > folded.jsonl`),
+		Example: withExampleFiles(`  brokerlab acls fold acls.txt --kafka-version 4.4
+  brokerlab acls fold acls.txt --kafka-version 4.4 --to jsonl > folded.jsonl`),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env, foldFor))
 		},
@@ -60,7 +60,7 @@ The result decides on every version as the input does on Kafka 4.4. As with "acl
 or next to the end of a range, and standard error shows how many.
 
 The ACLs come from a cluster or from files (- is standard input), and are printed in the format --to. Exit status: 0 printed, 2 refused or failed.`,
-		Example: withExampleFiles(`  brokerlab acls fold acls.txt --to jsonl > folded.jsonl
+		Example: withExampleFiles(`  brokerlab acls fold acls.txt --kafka-version 4.4 --to jsonl > folded.jsonl
   brokerlab acls expand folded.jsonl --limit 100 || true`),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env, o.expandFor))
@@ -93,12 +93,12 @@ func foldFor(s *aclsource.Setup, tell func(done, of int)) (r rewritten, err erro
 	if r.acls, r.proof, err = audit.Fold(s.ACLs, tell); err != nil || acl.CountCIDR(s.ACLs)+acl.CountCIDR(r.acls) == 0 {
 		return r, err
 	}
+	if !s.Version.Known {
+		return r, s.CheckSameBefore44(r.acls)
+	}
 	r.equalOn = s.Version.String()
 	if text := s.Version.CIDRWarning(r.acls); text != "" {
 		r.warnings = append(r.warnings, text)
-	}
-	if !s.Version.Known && acl.CountCIDR(r.acls) > 0 {
-		r.warnings = append(r.warnings, "the result needs Kafka 4.4: before that, CIDR hosts match nobody; give your version with --kafka-version")
 	}
 	return r, nil
 }
@@ -107,9 +107,11 @@ func (o *aclsFoldOptions) expandFor(s *aclsource.Setup, tell func(done, of int))
 	if r.acls, r.proof, err = audit.Expand(s.ACLs, o.limit, tell); err != nil || acl.CountCIDR(s.ACLs) == 0 {
 		return r, err
 	}
-	r.equalOn = s.Version.String()
+	r.equalOn = "Kafka 4.4 only"
+	if s.Version.Known && s.Version.CIDR {
+		r.equalOn = s.Version.String()
+	}
 	if !s.Version.CIDR {
-		r.equalOn = "Kafka 4.4 only"
 		r.warnings = append(r.warnings, fmt.Sprintf("the CIDR hosts of the input match nobody on %s, and the exact hosts of the result do match: "+
 			`replacing one with the other changes the decisions that "brokerlab acls diff --upgrade" lists`, s.Version))
 	}
@@ -132,6 +134,7 @@ func (o *aclsFoldOptions) run(ctx context.Context, env cli.Env, rewrite func(*ac
 	if err != nil {
 		return cli.Usage("--to: " + err.Error())
 	}
+	o.writes = true
 	s, err := o.load(ctx, env)
 	if err != nil {
 		return err

@@ -17,7 +17,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/acllockout"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
-	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
@@ -43,17 +42,17 @@ func newACLsImport(env cli.Env) *cobra.Command {
 		Long: `Create the ACLs that are in the files but not in the cluster. Without --yes, only show a preview. The cluster's other
 ACLs are kept and counted. Hosts are kept byte for byte.
 
-A warning comes first for each host that can never match, such as 2001:db8::1 or a host name, and for CIDR hosts that will
-not work. Kafka before 4.4 stores CIDR hosts, but they match nobody. Kafka 4.4 refuses them below metadata.version 4.4-IV1.
-"acls expand" rewrites them as exact hosts.
+Nothing is imported if some ACLs were not read, if the broker has another authorizer than Kafka's, or if the cluster cannot
+match a CIDR host: that needs Kafka 4.4 with metadata.version 4.4-IV1. "acls expand" rewrites ranges as exact hosts. A warning
+comes first for each other host that can never match, such as 2001:db8::1 or a host name.
 
 The import is refused if it may take CLUSTER_ACTION on the cluster from the brokers, or ALTER from you. A DENY can do that, and
 so can the first ACL on the cluster with allow.everyone.if.no.acl.found=true. Kafka shows whether that config and super.users
 are set, but not their values: give those with --properties or --set.
 
 Needs DESCRIBE on the cluster, and ALTER with --yes. DESCRIBE_CONFIGS helps to rule out a lockout. Exit status: 0 the preview was
-shown or the cluster has all the ACLs, 1 a request failed or an ACL was refused, 2 the files cannot be read, or the ACLs may
-cause a lockout.`,
+shown or the cluster has all the ACLs, 1 a request failed or an ACL was refused, 2 the files cannot be read, or the import
+is refused.`,
 		Example: withExampleFiles(`  brokerlab acls import acls.txt --bootstrap-server localhost:9092
   brokerlab acls import acls.txt --bootstrap-server localhost:9092 --yes`),
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
@@ -92,7 +91,10 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	if len(o.files) == 0 {
 		return cli.Usage("missing ACLs: give their files as arguments; - is standard input")
 	}
-	loaded, err := aclsource.Load(ctx, aclsource.Options{Files: o.files, Exclude: o.exclude, Format: o.from, Stdin: env.Stdin, IgnoreSettings: true})
+	loaded, err := aclsource.Load(ctx, aclsource.Options{
+		Files: o.files, Exclude: o.exclude, Format: o.from, Stdin: env.Stdin, IgnoreSettings: true, Writes: true,
+		Properties: cmp.Or(o.settings.Properties, o.Properties), Service: o.settings.Service, Overrides: o.settings.Overrides,
+	})
 	if err != nil {
 		return cli.NotRun(err)
 	}
@@ -100,10 +102,6 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	if len(loaded.Uncertain) > 0 {
 		return cli.NotRun(fmt.Errorf("%s\nThe ACLs are not certain, so none is imported: use --exclude, or review and import the output of acls export",
 			loaded.Uncertain[0]))
-	}
-	given, err := o.loadSettings(ctx, env)
-	if err != nil {
-		return cli.NotRun(err)
 	}
 	rules := deduplicate(loaded.ACLs)
 	cl, err := o.Open(env)
@@ -114,6 +112,9 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	present, err := kafkatools.ACLs(cl).Describe(ctx, acl.AnyFilter())
 	if err != nil {
 		return fmt.Errorf("list the ACLs of %s: %w", o.Servers, kafkatools.AsJava(err))
+	}
+	if err = o.checkCluster(ctx, cl, loaded); err != nil {
+		return cli.NotRun(err)
 	}
 	hostWarnings, err := kafkatools.HostWarnings(ctx, cl, o.Servers, rules)
 	if err == nil {
@@ -133,7 +134,7 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	known := len(rules) - len(missing)
 	done := jsonImport{Created: []kafkatools.ACLRow{}, Present: known, Others: len(present) - known, Refused: []jsonRefused{}, Previews: !o.yes}
 	done.Warnings = hostWarnings
-	refusal := o.checkLockout(ctx, cl, acllockout.Change{Present: present, New: missing, Given: given})
+	refusal := o.checkLockout(ctx, cl, acllockout.Change{Present: present, New: missing, Given: loaded.Config})
 	if refusal != nil {
 		if o.yes {
 			return cli.NotRun(refusal)
@@ -166,15 +167,9 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 	return nil
 }
 
-// loadSettings reads the broker's configuration from --properties and --set, or from the lab.
-func (o *importOptions) loadSettings(ctx context.Context, env cli.Env) (*serverconfig.Config, error) {
-	options := o.settings
-	options.Properties = cmp.Or(options.Properties, o.Properties)
-	setup, err := aclsource.Load(ctx, options)
-	if err != nil {
-		return nil, err
-	}
-	return setup.Config, warn(env, setup.Config.Warnings...)
+// checkCluster returns an error if the cluster has another authorizer, or cannot match a CIDR host of the ACLs.
+func (o *importOptions) checkCluster(ctx context.Context, cl *target.Cluster, loaded *aclsource.Setup) error {
+	return cl.Call(ctx, func(ctx context.Context) error { return loaded.CheckImport(ctx, cl.Kgo, o.Servers) })
 }
 
 // checkLockout returns an error if the change may lock out the brokers or the administrator, unless that is allowed.

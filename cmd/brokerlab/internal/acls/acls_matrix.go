@@ -46,16 +46,17 @@ ACLs, and the page names the ACLs that decide no cell.
 --format json is not grouped. It has a row for each principal, resource and set of allowed operations, also an empty set.
 A row with "standsFor" covers the names under that prefix that no ACL names.
 
-CIDR hosts match nobody before Kafka 4.4. If the version is not known, 4.4 is assumed, and each entry that differs also shows
-the permissions before 4.4.
+CIDR hosts match nobody before Kafka 4.4. If the version is not known, each entry that differs shows the permissions
+from 4.4 on and those before.
 
 The limit is 1,000,000 rows, or cells of the page. Beyond it, select a principal or a resource.
 
-Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit, the authorizer is not known, or the page cannot be written.`,
-		Example: withExampleFiles(`  brokerlab acls matrix acls.txt --principal User:billing
+Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit, the version, unread ACLs or another authorizer may change the
+matrix, or the page cannot be written.`,
+		Example: withExampleFiles(`  brokerlab acls matrix acls.txt --principal User:billing --kafka-version 4.4
   brokerlab acls matrix acls.txt --topic orders --kafka-version 3.9
-  brokerlab acls matrix acls.txt --topic orders --format json
-  brokerlab acls matrix acls.txt --report matrix.html`),
+  brokerlab acls matrix acls.txt --topic orders --kafka-version 4.4 --format json
+  brokerlab acls matrix acls.txt --kafka-version 4.4 --report matrix.html`),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env))
 		},
@@ -127,9 +128,22 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 		return err
 	}
 	want, err := o.selection(env, s)
+	if err == nil {
+		err = aclexplain.CheckReadFor(s, want.Principal)
+	}
 	if err != nil {
 		return err
 	}
+	dependsOnVersion, err := o.show(env, s, want)
+	if err == nil && dependsOnVersion {
+		err = fmt.Errorf("the permissions depend on the Kafka version. %w", aclsource.ErrVersion)
+	}
+	return err
+}
+
+// show prints or writes the matrix. dependsOnVersion reports whether it has other permissions for Kafka before 4.4.
+func (o *aclsMatrixOptions) show(env cli.Env, s *aclsource.Setup, want audit.Want) (dependsOnVersion bool, err error) {
+	asJSON := o.format == cli.FormatJSON
 	var cells []audit.Cell
 	var summary *audit.Summary
 	var page []byte
@@ -137,11 +151,13 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 		options := audit.MatrixOptions{Want: want, Before44: !s.Version.Known, Progress: tell}
 		switch {
 		case o.html, o.report != "":
-			page, err = matrixPage(s, options)
+			page, dependsOnVersion, err = matrixPage(s, options)
 		case asJSON:
 			cells, err = audit.MatrixWith(s.Policy(), options)
+			dependsOnVersion = slices.ContainsFunc(cells, func(c audit.Cell) bool { return c.Before44 != nil })
 		default:
 			summary, err = audit.Summarize(s.Policy(), options)
+			dependsOnVersion = err == nil && slices.ContainsFunc(summary.Entries, func(e audit.Entry) bool { return e.Differs })
 		}
 		return err
 	})
@@ -152,26 +168,26 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 		err = fmt.Errorf("%w: select a part with --principal, --topic or --group", err)
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
 	if o.report != "" {
 		_, err = fmt.Fprintln(env.Stderr, "report:", textfmt.Printable(o.report))
-		return err
+		return dependsOnVersion, err
 	}
 	if o.html {
 		_, err = env.Stdout.Write(page)
-		return err
+		return dependsOnVersion, err
 	}
 	exceptions, err := overrideNotes(s, want)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if asJSON {
-		return errors.Join(printMatrixJSON(env.Stdout, cells, s), warn(env, exceptions...))
+		return dependsOnVersion, errors.Join(printMatrixJSON(env.Stdout, cells, s), warn(env, exceptions...))
 	}
 	report := &matrixReport{Summary: summary, Want: want, Exceptions: exceptions, IsOpen: s.IgnoresACLs(), Assumed: s.AllowEveryoneAssumed()}
-	if s.Version.Known && acl.CountCIDR(s.ACLs) > 0 || slices.ContainsFunc(summary.Entries, func(e audit.Entry) bool { return e.Differs }) {
+	if s.Version.Known && acl.CountCIDR(s.ACLs) > 0 {
 		report.Version = cidrNote(s.Version)
 	}
-	return printMatrix(env.Stdout, report)
+	return dependsOnVersion, printMatrix(env.Stdout, report)
 }

@@ -15,12 +15,12 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// matrixPage returns the matrix as an HTML page.
-func matrixPage(s *aclsource.Setup, o audit.MatrixOptions) ([]byte, error) {
+// matrixPage returns the matrix as an HTML page, and whether Kafka before 4.4 decides one of its cells otherwise.
+func matrixPage(s *aclsource.Setup, o audit.MatrixOptions) (html []byte, dependsOnVersion bool, err error) {
 	policy := s.Policy()
 	sheets, err := audit.Sheets(policy, o)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	m := newMatrixGrid(policy, o.Before44)
 	grid := m.grid(sheets, o.Want)
@@ -37,7 +37,7 @@ func matrixPage(s *aclsource.Setup, o audit.MatrixOptions) ([]byte, error) {
 	}
 	exceptions, err := overrideNotes(s, o.Want)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	help = append(help, exceptions...)
 	var overrides []string
@@ -49,7 +49,11 @@ func matrixPage(s *aclsource.Setup, o audit.MatrixOptions) ([]byte, error) {
 		notes = append(notes, "Super users may do everything from every address: "+textfmt.Printable(strings.Join(supers, "; "))+".")
 	}
 	page.Sections = append(page.Sections, report.Section{Name: "Permissions", Text: help, Grid: grid}, report.Section{Name: "Notes", Text: notes})
-	return page.HTML()
+	if m.differing > 0 {
+		page.Header = &report.Header{Tone: outcome.Inconclusive, Text: textfmt.Plural(m.differing, "cell") + " may differ. " + aclsource.ErrVersion.Error()}
+	}
+	html, err = page.HTML()
+	return html, m.differing > 0, err
 }
 
 // selectionText names what the flags select, for the title.

@@ -23,7 +23,7 @@ import (
 func openMatrix(t *testing.T, b *browsertest.Browser, s *aclsource.Setup, width int64) {
 	t.Helper()
 	s.Version = kafkaversion.Version{Name: "4.4", Known: true, CIDR: true}
-	page, err := matrixPage(s, audit.MatrixOptions{})
+	page, _, err := matrixPage(s, audit.MatrixOptions{})
 	path := filepath.Join(t.TempDir(), "matrix.html")
 	if err == nil {
 		err = os.WriteFile(path, page, 0o600)

@@ -37,6 +37,7 @@ type aclSource struct {
 	copyOnly       bool // do not query the cluster's Kafka version, because the command does not depend on it
 	ignoreSettings bool // do not look for broker settings in the ACL files
 	review         bool // unreadable files in a directory cause no error, because the command reports them itself
+	writes         bool // the command writes ACLs, so it needs all of them, and Kafka's own authorizer
 	optional       bool // allow a command line with neither ACL files nor a cluster
 }
 
@@ -52,7 +53,7 @@ func addACLSource(c *cobra.Command, s *aclSource) {
 	f.StringVar(&s.superUsers, "super-users", "", "the super `users`, as in super.users: Type:name;Type:name")
 	f.BoolVar(&s.allowEveryone, "allow-everyone", false, "allow access to resources without ACLs, as allow.everyone.if.no.acl.found=true does")
 	f.StringVar(&s.kafkaVersion, "kafka-version", "", "the Apache Kafka `VERSION` that evaluates the ACLs, such as 3.9 or 3.9.1; CIDR hosts match only from 4.4 on "+
-		"(default: that of the cluster, else what --properties implies, else 4.4)")
+		"(default: that of the cluster, or what the files show)")
 }
 
 // addBrokerSettings adds the flags --properties, --service and --set to c.
@@ -134,7 +135,7 @@ func (s *aclSource) options(env cli.Env) aclsource.Options {
 	return aclsource.Options{
 		Files: s.files, Format: s.from, Stdin: env.Stdin, Properties: s.properties, Service: s.service, Overrides: s.overrides,
 		SuperUsers: s.superUsers, AllowEveryone: s.allowEveryone, KafkaVersion: s.kafkaVersion, CopyOnly: s.copyOnly,
-		IgnoreSettings: s.ignoreSettings, Exclude: s.exclude, Review: s.review,
+		IgnoreSettings: s.ignoreSettings, Exclude: s.exclude, Review: s.review, Writes: s.writes,
 	}
 }
 

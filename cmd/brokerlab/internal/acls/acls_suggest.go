@@ -52,7 +52,7 @@ clients, or that lets a principal change ACLs or act as a broker. Where the exis
 ` + kafkalog.EnableHint(kafkalog.AuthorizerLogger) + `
 
 Exit status: 0 written, 1 a request cannot be granted or the format cannot express an ACL, 2 the input is unreadable or shows nothing.`,
-		Example: withExampleFiles("  brokerlab acls suggest --log kafka-authorizer.log\n  brokerlab acls suggest acls.txt --log kafka-authorizer.log --include-denied --to ksm-csv"),
+		Example: withExampleFiles("  brokerlab acls suggest --log kafka-authorizer.log\n  brokerlab acls suggest acls.txt --kafka-version 4.4 \\\n    --log kafka-authorizer.log --include-denied --to ksm-csv"),
 		RunE:    func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
 	}
 	cli.AddLogs(c, &o.logs, "authorizer")
@@ -98,7 +98,7 @@ func (o *suggestOptions) run(ctx context.Context, env cli.Env) error {
 		return err
 	}
 	o.to = cmp.Or(o.to, "kafka-acls")
-	o.optional = true
+	o.optional, o.writes = true, true
 	setup, err := o.load(ctx, env)
 	if err != nil {
 		return err
@@ -121,6 +121,9 @@ func (o *suggestOptions) run(ctx context.Context, env cli.Env) error {
 	progress := cli.NewProgress(env.Stderr)
 	progress.Set("deriving the ACLs")
 	s, err := acltraffic.Suggest(traffic, setup, o.Options)
+	if err == nil {
+		err = s.CheckVersion(traffic, setup, o.Options)
+	}
 	progress.Stop()
 	if err != nil {
 		return cli.NotRun(err)

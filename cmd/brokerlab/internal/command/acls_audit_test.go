@@ -42,16 +42,16 @@ func TestACLToolsExitWithDocumentedStatusAndFitATerminal(t *testing.T) {
 		{"lint --acls " + hosts, 0, "1: ALLOW User:a"},
 		{"lint --acls " + folded + " --acls " + hosts, 1, "hosts.jsonl:1: ALLOW User:a"},
 		{"lint --acls " + folded + " --acls " + hosts + " --format json", 1, `hosts.jsonl",`},
-		{"lint --acls " + folded, 0, "Findings: 0 in 1 ACL."},
+		{"lint --kafka-version 4.4 --acls " + folded, 0, "Findings: 0 in 1 ACL."},
 		{"lint --acls " + folded + " --dual-stack --format json", 1, `"code": "one-family"`},
-		{"fold --acls " + hosts + " --to jsonl", 0, `"host":"10.0.0.0/30"`},
-		{"fold --acls " + hosts + " --format json", 0, `"boundaryAddresses":`},
+		{"fold --kafka-version 4.4 --acls " + hosts + " --to jsonl", 0, `"host":"10.0.0.0/30"`},
+		{"fold --kafka-version 4.4 --acls " + hosts + " --format json", 0, `"boundaryAddresses":`},
 		// the kafka-acls format cannot represent a name with an escape character
-		{"fold --acls " + hosts + " --to kafka-acls", 2, ""},
+		{"fold --kafka-version 4.4 --acls " + hosts + " --to kafka-acls", 2, ""},
 		{"expand --acls " + folded + " --to jsonl", 0, `"host":"10.0.0.3"`},
 		{"expand --acls " + folded + " --to jsonl --limit 3", 2, ""},
-		{"matrix --acls " + folded, 0, "READ, DESCRIBE"},
-		{"matrix --acls " + folded + " --html", 0, ">10.0.0.0/30</th>"},
+		{"matrix --kafka-version 4.4 --acls " + folded, 0, "READ, DESCRIBE"},
+		{"matrix --kafka-version 4.4 --acls " + folded + " --html", 0, ">10.0.0.0/30</th>"},
 		{"matrix --acls " + folded + " --topic t --group g", 2, ""},
 	} {
 		got := run(t, append([]string{"brokerlab", "acls"}, strings.Fields(test.line)...)...)

@@ -48,7 +48,7 @@ func TestExplainShowsTheDecidingACLAndWhyOthersDoNotApply(t *testing.T) {
 		"--principal User:x --host ::1 --operation Write --group g":                                                                                      {2, []string{"no request needs WRITE on GROUP"}},
 		"": {2, []string{"give one request"}},
 	} {
-		code, out, errs := runBrokerlab(t, append([]string{"acls", "explain", "--acls", aclExamplesDir + "acls.txt"}, strings.Fields(line)...)...)
+		code, out, errs := runBrokerlab(t, append([]string{"acls", "explain", "--kafka-version", "4.4", aclExamplesDir + "acls.txt"}, strings.Fields(line)...)...)
 		for _, text := range want.texts {
 			if code != want.code || !strings.Contains(out+errs, text) {
 				t.Errorf("explain %s = %d, want %d and %q in\n%s%s", line, code, want.code, text, out, errs)
@@ -64,7 +64,7 @@ func TestExplainShowsTheDecidingACLAndWhyOthersDoNotApply(t *testing.T) {
 
 func TestExplainBatchKeepsOrderAndReportsErrorsByLine(t *testing.T) {
 	t.Parallel()
-	code, out, errs := runBrokerlab(t, "acls", "explain", "--acls", aclExamplesDir+"acls.txt", "--batch", aclExamplesDir+"questions.csv", "--format", "json")
+	code, out, errs := runBrokerlab(t, "acls", "explain", "--kafka-version", "4.4", aclExamplesDir+"acls.txt", "--batch", aclExamplesDir+"questions.csv", "--format", "json")
 	var answers []acls.JSONExplanation
 	if err := json.Unmarshal([]byte(out), &answers); err != nil || code != 1 || len(answers) != 4 {
 		t.Fatalf("explain --batch = %d, %d answers, %v, %s", code, len(answers), err, errs)

@@ -198,7 +198,7 @@ func (g *generatedLog) disagreement(t *testing.T, lines, flags []string, complet
 			batch = append(batch, row)
 		}
 	}
-	if code, out, errs = runBrokerlab(t, "acls", "explain", next, "--batch", fileOfLines(t, "needs.csv", batch...)); code != 0 && len(batch) > 1 {
+	if code, out, errs = runBrokerlab(t, "acls", "explain", next, "--kafka-version", "4.4", "--batch", fileOfLines(t, "needs.csv", batch...)); code != 0 && len(batch) > 1 {
 		return "a request fails under the suggestion:\n" + out + errs
 	}
 	return ""

@@ -70,7 +70,7 @@ func TestExplainNeedsAHostOnlyIfItChangesTheAnswer(t *testing.T) {
 		"ALLOW User:c t *", "DENY User:c t 0.0.0.0/0", "DENY User:c t ::/0") + " --operation Read --topic t --principal "
 	expectACLs(t, explain+"User:a", 0)
 	expectACLs(t, explain+"User:b", 2, "--host")
-	expectACLs(t, explain+"User:c", 1, "before 4.4")
+	expectACLs(t, explain+"User:c", 2, "before 4.4")
 	expectACLs(t, explain+"User:d", 1)
 }
 
@@ -177,7 +177,7 @@ func TestOnlyACustomClassGivesAPrincipalOfAnotherType(t *testing.T) {
 	ask += " --set listeners=SASL_SSL://:9093"
 	expectACLs(t, ask, 2, "type User")
 	expectACLs(t, ask+" --set principal.builder.class=a.B", 0)
-	expectACLs(t, ask+" --set authorizer.class.name=a.B", 0)
+	expectACLs(t, ask+" --set authorizer.class.name=a.B", 2, "--set authorizer.class.name=")
 }
 
 func TestAnUnknownResourceIsNamedAndTheKafkaResourceIsStillRead(t *testing.T) {

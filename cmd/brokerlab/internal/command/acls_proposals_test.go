@@ -190,7 +190,7 @@ func TestSuggestKeepsAHostRestrictionForAllowedRequests(t *testing.T) {
 		}
 	}
 	check(writeOrders, "", "User:shop,Topic,LITERAL,orders,Write,Allow,10.0.9.9", produce)
-	check(writeOrders, "--hosts /24,/64", "User:shop,Topic,LITERAL,orders,Write,Allow,10.0.9.0/24", produce)
+	check(writeOrders, "--hosts /24,/64 --kafka-version 4.4", "User:shop,Topic,LITERAL,orders,Write,Allow,10.0.9.0/24", produce)
 	check(writeOrders, "--prefix topic:ord", "User:shop,Topic,PREFIXED,ord,Write,Allow,10.0.9.9", strings.Replace(produce, "orders", "ordinals", 1))
 	check("User:shop,Topic,LITERAL,orders,Delete,Allow,10.0.0.0/24", "", "User:shop,Cluster,LITERAL,kafka-cluster,Delete,Allow,10.0.9.9",
 		"User:shop Allowed DELETE 10.0.9.9 Cluster:LITERAL:kafka-cluster DeleteTopics DefaultAllow")

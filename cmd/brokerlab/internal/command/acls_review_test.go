@@ -289,7 +289,17 @@ func TestImportRefusesACLsThatTheFilesMayNotApply(t *testing.T) {
 		{"map.yaml": configMapHead + "  s.sh: " + grantAnn + "t\n"},
 		{"s.sh": fromEnv, "up.sh": "TOPIC=t ./s.sh\n"},
 	} {
-		expectACLs(t, "import --yes --bootstrap-server 127.0.0.1:1 "+files.writeTo(t, t.TempDir()), 2, "none is imported")
+		expectACLs(t, "import --yes --bootstrap-server 127.0.0.1:1 "+files.writeTo(t, t.TempDir()), 2, "--exclude", "!127.0.0.1")
+	}
+}
+
+// commitAll makes a git repository of a directory, with one commit.
+func commitAll(t *testing.T, root string) {
+	t.Helper()
+	for _, args := range []string{"init -q", "add .", "-c user.name=a -c user.email=a@example.com -c commit.gpgsign=false commit -qm a"} {
+		if out, err := exec.Command("git", append([]string{"-C", root}, strings.Fields(args)...)...).CombinedOutput(); err != nil {
+			t.Fatalf("git %s: %v: %s", args, err, out)
+		}
 	}
 }
 
@@ -300,11 +310,7 @@ func TestBaseComparesTheWorkTreeWithARevision(t *testing.T) {
 	root := t.TempDir()
 	files := repository{"finding.sh": hostName, "unread.sh": fromFile, ".gitignore": "out\n", "compose.yaml": composeBroker}
 	dir := files.writeTo(t, filepath.Join(root, "kafka"))
-	for _, args := range []string{"init -q", "add .", "-c user.name=a -c user.email=a@example.com -c commit.gpgsign=false commit -qm a"} {
-		if out, err := exec.Command("git", append([]string{"-C", root}, strings.Fields(args)...)...).CombinedOutput(); err != nil {
-			t.Fatalf("git %s: %v: %s", args, err, out)
-		}
-	}
+	commitAll(t, root)
 	expect := func(path string, diff, lint int) {
 		t.Helper()
 		expectACLs(t, "diff --base HEAD "+path, diff)

@@ -32,7 +32,8 @@ func TestSuggestWritesACleanFileInEveryFormat(t *testing.T) {
 func TestSuggestChecksItsInput(t *testing.T) {
 	t.Parallel()
 	log := " --to ksm-csv --log " + exampleLog
-	checkACLCommand(t, "suggest --hosts /24,/64"+log, 0, "10.20.30.0/24")
+	checkACLCommand(t, "suggest --hosts /24,/64"+log, 2, "--kafka-version", "!10.20.30.0/24")
+	checkACLCommand(t, "suggest --hosts /24,/64 --kafka-version 4.4"+log, 0, "10.20.30.0/24")
 	checkACLCommand(t, "suggest --hosts exact --kafka-version 3.9 --prefix topic:audit-"+log, 0, "PREFIXED,audit-,Write,Allow,10.20.30.7")
 	checkACLCommand(t, "suggest --hosts /24,/64 --kafka-version 3.9"+log, 2, "CIDR hosts need Kafka 4.4")
 	for _, hosts := range []string{"/24", "/33,/64", "/0,/64", "/24,/64x", "10.0.0.0/8"} {

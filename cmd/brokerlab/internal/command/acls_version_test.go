@@ -56,13 +56,13 @@ func TestExplainNamesTheVersionWhenACIDRHostDecides(t *testing.T) {
 	t.Parallel()
 	explain := "explain --acls " + cidrDenyFile(t) + " --principal User:bob --operation Write --topic orders --host "
 	old := fileOfLines(t, "server.properties", "inter.broker.protocol.version=3.7")
-	checkACLCommand(t, explain+"10.20.99.1", 1, "Kafka 4.4 (assumed)", "before 4.4 ALLOWED by ALLOW User:bob from *")
+	checkACLCommand(t, explain+"10.20.99.1", 2, "DENIED", "--kafka-version", "before 4.4 ALLOWED by ALLOW User:bob from *")
 	checkACLCommand(t, explain+"10.20.99.1 --kafka-version 4.4", 1, "Kafka 4.4 (from --kafka-version)", "!before 4.4")
 	checkACLCommand(t, explain+"10.20.99.1 --kafka-version 4.3.0", 0, "CIDR hosts match nobody", "from 4.4 DENIED by DENY", "diff --upgrade", "!(no match")
 	checkACLCommand(t, explain+"10.20.99.1 --properties "+old, 0, "Kafka 3.7 (from inter.broker.protocol.version)")
 	checkACLCommand(t, explain+"10.20.99.1 --set zookeeper.connect=zk:2181", 0, "before 4.0")
 	checkACLCommand(t, explain+"10.20.1.1", 0, "!version")
-	checkACLCommand(t, explain+"10.20.99.1 --format json", 1, `"known": false`, `"before44": { "allowed": true`)
+	checkACLCommand(t, explain+"10.20.99.1 --format json", 2, `"known": false`, `"before44": { "allowed": true`)
 	checkACLCommand(t, explain+"10.20.99.1 --format json --kafka-version 3.9", 0, `"cidr": false`, `"from44": { "allowed": false`)
 	checkACLCommand(t, explain+"10.20.99.1 --kafka-version 7.6", 2, "Confluent")
 }
@@ -103,8 +103,9 @@ func TestExplainDoesNotGuessAProvidersValue(t *testing.T) {
 func TestLintFailsForCIDRHostsBeforeKafka44(t *testing.T) {
 	t.Parallel()
 	lint := "lint --acls " + cidrDenyFile(t)
-	checkACLCommand(t, lint, 0, "Kafka 4.4 (assumed)")
-	checkACLCommand(t, lint+" --format json", 0, "[]", "Kafka 4.4 (assumed)")
+	checkACLCommand(t, lint, 2, "--kafka-version")
+	checkACLCommand(t, lint+" --kafka-version 4.4", 0)
+	checkACLCommand(t, lint+" --format json", 2, "[]", "--kafka-version")
 	checkACLCommand(t, lint+" --kafka-version 4.3", 1, "range-inactive", "this DENY denies nothing", "diff --upgrade")
 }
 
@@ -135,28 +136,27 @@ func TestFoldAndExpandClaimEqualityOnlyWhereItHolds(t *testing.T) {
 	t.Parallel()
 	fold := "fold --to jsonl --acls " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:a,Topic,LITERAL,t,Read,Deny,10.0.0.0", "User:a,Topic,LITERAL,t,Read,Deny,10.0.0.1")
 	checkACLCommand(t, fold+" --kafka-version 3.9.1", 2, "match nobody", "!equal", "!10.0.0.0/31")
-	checkACLCommand(t, fold, 0, "10.0.0.0/31", "on Kafka 4.4 (assumed)", "warning: the result needs Kafka 4.4")
+	checkACLCommand(t, fold, 2, "!10.0.0.0/31", "--kafka-version")
 	checkACLCommand(t, fold+" --kafka-version 4.4", 0, "10.0.0.0/31", "equal", "!warning")
 	checkACLCommand(t, "expand --to jsonl --kafka-version 4.3 --acls "+cidrDenyFile(t), 0, "10.20.99.255", "on Kafka 4.4 only", "changes the decisions")
 }
 
-func TestImportWarnsWhereCIDRHostsDoNotWork(t *testing.T) {
+func TestImportRefusesARangeThatTheClusterCannotMatch(t *testing.T) {
 	t.Parallel()
-	for level, warns := range map[int16]bool{0: true, 21: true, 30: true, 33: false} {
+	for level, status := range map[int16]int{0: 2, 21: 2, 30: 2, 33: 0} {
 		server := admintest.Start(t, &admintest.Broker{
 			NodeID: 1, MaxMetadataVersion: level, Keys: []int16{int16(kmsg.DescribeACLs)},
 			Handle: func(r kmsg.Request) kmsg.Response { return r.ResponseKind() },
 		}).Addr(0)
-		warning := "!warning"
-		if warns {
-			warning = "warning: the ACLs with a CIDR host (0 ALLOW, 1 DENY) match nobody"
-		}
-		checkACLCommand(t, "import --bootstrap-server "+server+" --acls "+cidrDenyFile(t), 0, "2 to create", warning)
+		checkACLCommand(t, "import --bootstrap-server "+server+" --acls "+cidrDenyFile(t), status, "!warning")
 	}
 	server := admintest.Real(t, []string{
 		"listeners=PLAINTEXT://127.0.0.1:0", "metadata.version=4.3", "super.users=User:ANONYMOUS",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 	}).Addr("PLAINTEXT").String()
-	checkACLCommand(t, "import --bootstrap-server "+server+" --acls "+cidrDenyFile(t), 0, "cannot be created at metadata.version 4.3-IV0")
+	checkACLCommand(t, "import --bootstrap-server "+server+" --yes --acls "+cidrDenyFile(t), 2, "metadata.version 4.3-IV0")
+	invalid := fileOfLines(t, "acls.csv", aclCSVHeader, "User:bob,Topic,LITERAL,t,Write,Allow,*", "User:bob,Topic,LITERAL,t,Write,Deny,10.0.0.0/33")
+	checkACLCommand(t, "import --yes --bootstrap-server "+server+" "+invalid, 2, "acls.csv:3")
+	checkACLCommand(t, "export --to jsonl --bootstrap-server "+server, 0, "!User:bob")
 	checkACLCommand(t, "lint --bootstrap-server "+server+" --kafka-version 4.3", 2, "contradicts")
 }

@@ -67,7 +67,8 @@ func TestLabInitTakesASnapshotWithOrWithoutACLs(t *testing.T) {
 	}
 	want(0, `notes: - "the snapshot is incomplete: standard input has only 2 of 3`, "-")
 	want(0, "1 of 2 connections, as 1 client group in 1 subnet, on 1 broker Replay a restart: brokerlab run 'a b.yaml' note: the snapshot is incomplete", file, "-o", "a b.yaml")
-	want(0, "Check the ACLs: brokerlab check both.yaml", file, "--from-acls", acls, "-o", "both.yaml")
+	want(2, "--kafka-version", file, "--from-acls", acls, "-o", "both.yaml")
+	want(0, "Check the ACLs: brokerlab check both.yaml", file, "--from-acls", acls, "--kafka-version", "4.4", "-o", "both.yaml")
 	on := func(processes string) string {
 		return writeSnapshotFile(t, `"processes":[`+processes+`],`, "User:a 10.1.0.5 kgo")
 	}

@@ -65,7 +65,7 @@ With --report DIR the directory gets report.html, report.json and junit.xml. The
 coverage and a filterable grid of principals, networks and resources.
 
 Exit status: 0 every observed decision is as expected; 1 one is not; 2 the file is invalid, an error made a decision
-inconclusive, no decision was checked, there are ACLs and none was exercised, --require-coverage is set and one was not read or
+inconclusive, no decision was checked, there are ACLs and none was exercised, --require-coverage is set and one was not
 exercised, the file's ACLs contradict a decision that was not observed, or the cluster that the lab reproduces has no authorizer,
 or access settings that the lab lacks.`,
 		Example: `  brokerlab check reproduced.yaml --report report
@@ -83,7 +83,7 @@ or access settings that the lab lacks.`,
 	f.StringVar(&o.reportDir, "report", "", "write the reports to the directory `DIR`")
 	cli.Alias(c, "report", "report-dir", "")
 	f.StringVar(&o.target, "target", "", "run the lab's brokers as this `PRODUCT`: brokerlab, kafka, kafka:VERSION, kafka:DIR or kafka:FILE.tgz (default: as in the lab file)")
-	f.BoolVar(&o.requireCoverage, "require-coverage", false, "exit 2 unless every ACL was read and exercised")
+	f.BoolVar(&o.requireCoverage, "require-coverage", false, "exit 2 unless every ACL was exercised")
 	f.BoolVar(&o.details, "details", false, "print every decision and every ACL that was not exercised; --details=false prints failures and a summary")
 	f.BoolVar(&o.keep, "keep", false, "leave the lab running; needs root")
 	f.DurationVar(&o.wait, "wait", 3*time.Minute, "timeout for all listeners of the lab to open")

@@ -72,7 +72,8 @@ that give the ACLs' principals are assumed. The lab has:
   match, and requests of an unknown principal, of anonymous clients and of the super users.
 
 Before Kafka 4.4 a CIDR host matches no client, so for such a version those ACLs are omitted and named. A live cluster is asked
-for its version. For files it is --kafka-version, else what the settings name or imply, else 4.4.
+for its version. For files it is --kafka-version, else what the settings name or imply. The lab file keeps it. Nothing is written
+if the version is not known and changes a decision, if some ACLs were not read, or if the authorizer is not Kafka's own.
 
 Assumptions, what acls lint finds in the settings, and the ACLs that no request can exercise are printed on standard error.
 A large lab keeps its ACLs, users and expectations in JSON-lines files beside the lab file. The limits are %d ACLs and %d
@@ -89,7 +90,7 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
   brokerlab lab init --example quickstart
   brokerlab lab init --example acls
   brokerlab lab init --properties server.properties -o gate.yaml
-  brokerlab lab init --acls acls.txt --properties server.properties`,
+  brokerlab lab init --acls acls.txt --properties server.properties --kafka-version 4.4`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 && len(o.connections) > 0 {
 				return cli.Usage("too many files: --from-connections takes one snapshot, so repeat it for each")
@@ -257,9 +258,6 @@ func (o *labInitOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress)
 	if o.hasACLs() {
 		loaded.Warnings = append(loaded.Warnings, settingsFindings(loaded)...)
 	}
-	if err = loaded.CheckAuthorizer(); err != nil && o.hasACLs() {
-		return nil, nil, err
-	}
 	source := reproduce.Source{
 		Name: cmp.Or(o.name, nameFromFile(o.output)), Rules: loaded.ACLs, Unapplied: loaded.Unapplied(), Properties: loaded.Config.Properties,
 	}
@@ -269,7 +267,7 @@ func (o *labInitOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress)
 	var setup *reproduce.Setup
 	if len(o.connections) > 0 {
 		setup, err = o.planReplay(env, p, source, loaded)
-	} else {
+	} else if err = loaded.Stored().CheckVersion(); err == nil {
 		p.Set(fmt.Sprintf("planning requests for %d ACLs", len(loaded.ACLs)))
 		if setup, err = reproduce.PlanFor(source, loaded.Config, loaded.Version, loaded.Warnings); err != nil {
 			err = fmt.Errorf("%s:\n%w", strings.TrimSuffix(loaded.From+", "+o.source.Properties, ", "), err)
@@ -306,7 +304,7 @@ func (o *labInitOptions) load(ctx context.Context, env cli.Env) (loaded *aclsour
 		return &aclsource.Setup{Config: config, Warnings: config.Warnings}, nil
 	}
 	options := o.source
-	options.Stdin = env.Stdin
+	options.Stdin, options.Writes = env.Stdin, true
 	if o.Servers == "" {
 		return aclsource.Load(ctx, options)
 	}

@@ -28,6 +28,10 @@ func (o *labInitOptions) planReplay(env cli.Env, p *cli.Progress, source reprodu
 	if warning != "" && acl.CountCIDR(source.Rules) > 0 {
 		loaded.Warnings = append(loaded.Warnings, warning)
 	}
+	loaded.Version = version
+	if err = loaded.Stored().CheckVersion(); err != nil {
+		return nil, err
+	}
 	return reproduce.PlanReplay(source, loaded.Config, version, loaded.Warnings, o.population)
 }
 

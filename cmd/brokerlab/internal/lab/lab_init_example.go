@@ -85,8 +85,8 @@ func nextSteps(e *examples.Example) (heading string, commands []string) {
 		return "Try it, as root", e.Commands()
 	case e.Name == "acls":
 		return "Try it", []string{
-			"brokerlab acls lint acls.txt --properties server.properties",
-			"brokerlab lab init --acls acls.txt --properties server.properties --output lab.yaml",
+			"brokerlab acls lint acls.txt --properties server.properties --kafka-version 4.4",
+			"brokerlab lab init --acls acls.txt --properties server.properties --kafka-version 4.4 --output lab.yaml",
 		}
 	case e.Name == "push_config":
 		return "Try it, each command in its own terminal", []string{

@@ -25,7 +25,7 @@ type Logged struct {
 
 	Rule        string `json:"rule,omitempty"`        // that decided in the log: DefaultDeny, MatchingAcl, or Response for the request log
 	WithoutACLs bool   `json:"withoutAcls,omitempty"` // none were given, so only the log's decision is known
-	Unread      bool   `json:"unread,omitempty"`      // the same, because ACLs that were not read mention the principal
+	Unread      bool   `json:"unread,omitempty"`      // the same, because ACLs that were not read may decide
 
 	// Role is consumer or producer if Fix grants what that role needs after the denied DESCRIBE.
 	Role string `json:"role,omitempty"`
@@ -45,7 +45,7 @@ type Logged struct {
 func (l *Logged) HasDecidingRule() bool { return !l.WithoutACLs && !l.Unread && !l.WritesNoTopic }
 
 // Denials answers each distinct denial of a log under the setup's ACLs, in the log's order. If hasACLs is not set, the log's
-// decisions stand. An error says why requests may fail although no answer says so. With [ErrUnread], the denials of
+// decisions stand. An error says why requests may fail although no answer says so. With [aclsource.ErrUnread], the denials of
 // some principals have only the log's decision.
 func (e *Explainer) Denials(t *acltraffic.Traffic, hasACLs bool) (answers []Answer, err error) {
 	proposer := acltraffic.NewProposer(t, e.setup, acltraffic.Options{})
@@ -55,7 +55,7 @@ func (e *Explainer) Denials(t *acltraffic.Traffic, hasACLs bool) (answers []Answ
 		a := e.Explain(Query{Query: n.Query, Identity: &Identity{Principal: n.Principal}})
 		a.Logged = &Logged{Request: n.Request, Count: n.Count, Rule: n.Rule, WithoutACLs: !hasACLs, position: n.Position}
 		a.Notes = []string{fmt.Sprintf("%s was denied %s, first at %s", requestName(n), textfmt.Plural(n.Count, "time"), t.Place(n.Position))}
-		if why := e.checkUnread(n.Principal); why != nil {
+		if why := e.checkUnread(n.Query); why != nil {
 			unread = cmp.Or(unread, why)
 			a.keepLoggedDecision()
 		} else if e.judge(&a, n, advice) == acltraffic.Unknown {

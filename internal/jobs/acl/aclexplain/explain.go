@@ -117,7 +117,7 @@ func (e *Explainer) Parse(r Request) (Query, error) {
 	if allowed := acl.CheckedOperations(q.Type); !slices.Contains(allowed, q.Operation) {
 		return Query{}, fmt.Errorf("no request needs %s on %s (operations: %s)", q.Operation, q.Type, textfmt.Join(allowed))
 	}
-	err := cmp.Or(e.checkUnread(q.Principal), e.checkClient(&q))
+	err := cmp.Or(e.checkUnread(q.Query), e.checkClient(&q))
 	if err == nil && lacksHost {
 		err = e.chooseAddress(&q)
 	}

@@ -187,5 +187,5 @@ func versionNote(s *aclsource.Setup, findings []audit.Finding) string {
 	case ranges == 0:
 		return fmt.Sprintf("Checked for %s. Do not write CIDR hosts before 4.4, where they match nobody. Give your version with --kafka-version.", s.Version)
 	}
-	return fmt.Sprintf("Checked for %s. Before 4.4, the ACLs with a CIDR host (%d) match nobody. Give your version with --kafka-version.", s.Version, ranges)
+	return fmt.Sprintf("Checked for %s.", s.Version)
 }

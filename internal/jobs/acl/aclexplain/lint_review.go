@@ -54,15 +54,17 @@ func LintReview(review *aclsource.Review, o ReviewOptions) Verdict {
 			}
 		}
 		if hasNewRange(review) && !after.Version.Known {
-			v.Unproven = append(v.Unproven, "whether the new CIDR hosts match anybody, which needs Kafka 4.4: give --kafka-version")
+			v.Unproven = append(v.Unproven, "whether the new ACLs with a CIDR host work. "+aclsource.ErrVersion.Error())
 		}
 		if len(v.Unproven) > 0 {
 			unchecked = v.Unproven
 		}
 	case errors.Is(after.Unclear, fs.ErrNotExist): // a checkout has no env_file, so the settings are absent rather than wrong
-		v.Unproven = after.Unread
+		v.Unproven = slices.Concat(after.Unread, guesses(after))
+		unchecked = append(unchecked, guesses(after)...)
 	default:
-		v.Unproven = unchecked
+		unchecked = append(unchecked, guesses(after)...)
+		v.Unproven = slices.Clone(unchecked)
 	}
 	if len(after.ACLs)+len(after.Unread) == 0 && !o.IsCluster {
 		const none = "the files have no ACLs: name those that do, or check the command that wrote them"
@@ -75,6 +77,17 @@ func LintReview(review *aclsource.Review, o ReviewOptions) Verdict {
 		v.Unproven = append(slices.Clip(v.Unproven), "the logs could not show the use of "+textfmt.Plural(len(v.unseen), "ACL"))
 	}
 	return v
+}
+
+// guesses names the assumptions on which a result without findings would rest.
+func guesses(s *aclsource.Setup) (all []string) {
+	if err := s.CheckAuthorizer(); err != nil {
+		all = append(all, err.Error())
+	}
+	if s.MayDependOnVersion() {
+		all = append(all, "whether the ACLs with a CIDR host work. "+aclsource.ErrVersion.Error())
+	}
+	return all
 }
 
 // hasNewRange reports whether a change adds an ACL with a CIDR host.

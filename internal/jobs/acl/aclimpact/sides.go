@@ -46,12 +46,16 @@ func Upgrade(s *aclsource.Setup) Sides {
 	for _, text := range s.Unread {
 		sides.Doubts = append(sides.Doubts, aclsource.Doubt{Text: text, Weight: aclsource.Uncompared})
 	}
+	if err := s.CheckAuthorizer(); err != nil && sides.HasCIDR() {
+		sides.Doubts = append(sides.Doubts, aclsource.Doubt{Text: err.Error(), Weight: aclsource.Uncompared})
+	}
 	return sides
 }
 
 // Before44 returns the sides with a Kafka before 4.4 in place of an assumed version.
 func (s Sides) Before44() Sides {
-	return s.with(func(x *aclsource.Setup) { x.Version.CIDR = x.Version.CIDR && x.Version.Known })
+	s.Before, s.After = s.Before.Before44(), s.After.Before44()
+	return s
 }
 
 // AllowingEveryone returns the sides with true in place of an assumed allow.everyone.if.no.acl.found.

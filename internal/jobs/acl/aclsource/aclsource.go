@@ -45,9 +45,11 @@ type Options struct {
 	Service       string   // selects a broker if Properties defines several
 	Overrides     []string // KEY=VALUE pairs that replace values of the Properties file
 	SuperUsers    string   // added to super.users
-	AllowEveryone bool     // sets allow.everyone.if.no.acl.isFromDirectory
+	AllowEveryone bool     // sets allow.everyone.if.no.acl.found
 	KafkaVersion  string   // the value of --kafka-version, or ""
 
+	// Writes is for callers that write or import ACLs. [Load] then fails unless [Setup.CheckWhole] passes.
+	Writes bool
 	// CopyOnly is for callers that do not depend on the Kafka version of a live cluster, which is then not requested.
 	CopyOnly bool
 	// IgnoreSettings disables the search for broker settings in Files.
@@ -89,6 +91,10 @@ type Setup struct {
 	Warnings      []string // messages for the caller to print on standard error
 
 	unreadWords unreadWords
+	missing     []gap // the places that may have ACLs that were not read
+	// an authorizer that is not Kafka's own, of a running cluster or of settings that Config does not have
+	otherAuthorizer serverconfig.Setting
+
 	isLive      bool   // the ACLs are a running cluster's
 	settingsDir string // the absolute directory of SettingsFrom
 	// for a cluster that seems to have no authorizer: why it may have one, and the ACLs that nothing ties to its settings
@@ -127,6 +133,9 @@ func Load(ctx context.Context, o Options) (*Setup, error) {
 	if err == nil {
 		err = r.read(ctx)
 	}
+	if err == nil && o.Writes {
+		err = r.CheckWhole()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -151,6 +160,8 @@ func (r *reader) read(ctx context.Context) error {
 	r.judgeUnparsed()
 	r.checkTemplates()
 	r.listFiles()
+	r.findMissingACLs()
+	r.findIgnoredAuthorizer()
 	r.judgeMissingAuthorizer()
 	if len(r.Entries)+len(r.Unread) == 0 {
 		for _, path := range o.Files {
@@ -162,6 +173,9 @@ func (r *reader) read(ctx context.Context) error {
 	}
 	r.ACLs = Bindings(r.Entries)
 	r.Version, err = kafkaversion.ForFiles(o.KafkaVersion, r.Config)
+	if err == nil && !r.Version.Known {
+		r.takeVersionOfLab()
+	}
 	return err
 }
 
@@ -192,27 +206,28 @@ func (s *Setup) readSettings(o Options) (err error) {
 const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
 // CustomAuthorizer reports whether a broker has an authorizer that is not one of Kafka's own.
-func CustomAuthorizer(c *serverconfig.Config) bool {
-	return !slices.Contains([]string{
+func CustomAuthorizer(c *serverconfig.Config) bool { return !isKafkasAuthorizer(c.Authorizer) }
+
+func isKafkasAuthorizer(class string) bool {
+	return slices.Contains([]string{
 		"", standardAuthorizer, "kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer",
-	}, c.Authorizer)
+		"brokerlab", // its broker's alias of the standard one
+	}, class)
 }
 
 // NoAuthorizer is the warning for a broker without an authorizer.
 const NoAuthorizer = "the properties set listeners but no authorizer.class.name: " +
 	"if nothing else sets it, the broker ignores ACLs and allows every request"
 
-// AuthorizerWarnings warns if a broker with this configuration may not enforce ACLs as package acl does.
+// AuthorizerWarnings warns if a broker with this configuration may have no authorizer.
 func AuthorizerWarnings(c *serverconfig.Config) []string {
 	switch {
 	case c.ListenersSet && c.IgnoresACLs():
 		return []string{NoAuthorizer}
 	case c.ListenersSet && c.Authorizer == "":
 		return []string{"--set gives listeners but no authorizer.class.name: the results assume Kafka's StandardAuthorizer"}
-	case !CustomAuthorizer(c):
-		return nil
 	}
-	return []string{fmt.Sprintf("authorizer.class.name is %.100q, which may decide differently: the results assume Kafka's StandardAuthorizer", c.Authorizer)}
+	return nil
 }
 
 func (s *Setup) readCluster(ctx context.Context, o Options) (err error) {
@@ -225,6 +240,7 @@ func (s *Setup) readCluster(ctx context.Context, o Options) (err error) {
 	for i, b := range s.ACLs {
 		s.Entries[i].Binding = b
 	}
+	s.askAuthorizer(ctx, o.Cluster, o.ClusterName)
 	if o.CopyOnly {
 		s.Version = kafkaversion.Default()
 		return nil

@@ -70,7 +70,6 @@ func TestWarnsWhenTheBrokerMayNotEnforceACLs(t *testing.T) {
 	const listeners = "listeners=PLAINTEXT://:9092\n"
 	for properties, want := range map[string]string{
 		listeners: "allows every request",
-		listeners + "authorizer.class.name=org.openpolicyagent.kafka.OpaAuthorizer": "may decide differently",
 		listeners + "authorizer.class.name=kafka.security.authorizer.AclAuthorizer": "",
 		"super.users=User:a": "",
 	} {

@@ -2,9 +2,7 @@ package aclsource
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
@@ -70,7 +68,7 @@ func (s *Setup) Stored() *Setup {
 func (s *Setup) IgnoresACLs() bool { return s.Config.IgnoresACLs() && !s.isLive }
 
 // Enforced returns the setup by which the cluster decides. Without an authorizer, it has no ACLs and allows everything.
-// It is an error if the authorizer is known to decide by other rules, or if the files do not show that there is none.
+// It is an error if the authorizer is not Kafka's own, or if the files do not show that there is none.
 // canConnect reports whether a client of the broker can have the principal of an ACL.
 func (s *Setup) Enforced(canConnect func(acl.Binding) bool) (*Setup, error) {
 	if err := cmp.Or(s.CheckAuthorizer(), s.checkMissingAuthorizer(canConnect)); err != nil {
@@ -84,14 +82,4 @@ func (s *Setup) Enforced(canConnect func(acl.Binding) bool) (*Setup, error) {
 		enforced.AllowEveryone = true
 	}
 	return enforced, nil
-}
-
-// CheckAuthorizer returns an error for the authorizers of Keycloak and Open Policy Agent, which have policies of their own.
-func (s *Setup) CheckAuthorizer() error {
-	class := s.Config.Authorizer
-	if strings.Contains(class, ".Keycloak") || strings.HasSuffix(class, ".OpaAuthorizer") {
-		return fmt.Errorf("%s: %.100s decides by policies that are not in these files. To see what the ACLs alone allow, add --set %s=%s",
-			s.Config.Where(authorizerKey), class, authorizerKey, standardAuthorizer)
-	}
-	return nil
 }

@@ -76,8 +76,12 @@ func (c *comparison) run(ctx context.Context, change Change, checkOutside func()
 	if c.areVersions && c.After.SettingsFrom == "" && c.After.Unclear == nil {
 		c.Notes = append(c.Notes, "No broker settings were compared: give them with --properties, or review a directory that has them.")
 	}
+	if err := cmp.Or(ctx.Err(), c.applyChange(change)); err != nil { // after an interrupt, doubts may be missing
+		return err
+	}
+	c.DoubtAuthorizer()
 	slices.SortStableFunc(c.Doubts, func(a, b Doubt) int { return cmp.Compare(b.Weight, a.Weight) })
-	return cmp.Or(ctx.Err(), c.applyChange(change)) // after an interrupt, doubts may be missing
+	return nil
 }
 
 // reuseOldACLs gives the new side the ACLs of the old one. New settings can change what any ACL does, so all must have

@@ -134,7 +134,7 @@ func (r *reader) checkFields(in *input, n *yaml.Node, read ...string) {
 		}
 		// A command may have an item for each argument.
 		if gaps := in.file().gaps[firstGap:]; len(gaps) > 0 {
-			r.indexUnread(in, gaps[0].message, canonical(n))
+			r.indexUnread(in, gap{message: gaps[0].message, text: canonical(n)})
 		} else if command := joinedItems(n); filekind.PostsACLs(command) {
 			addGap(command)
 		}

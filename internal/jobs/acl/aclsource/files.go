@@ -46,6 +46,7 @@ type reader struct {
 	processes  []*process
 	project    string // the Compose file or Kubernetes namespace of the first container that adds ACLs
 	kubernetes kubernetes
+	labs       []labVersion
 
 	destinations   []destination // the clusters that the commands in scripts are sent to
 	targetNames    []string      // the variables that may select those clusters
@@ -160,7 +161,7 @@ func (r *reader) storeEntries(in *input, file *aclfile.File) {
 	r.KafkaUsers.Add(file.KafkaUsers)
 	r.warn(file.Warnings...)
 	if file.Partial {
-		r.addGap(in, gap{message: file.Warnings[0]})
+		r.addGap(in, gap{message: file.Warnings[0], isOpaque: true})
 	}
 }
 
@@ -215,7 +216,7 @@ func (r *reader) addGap(in *input, g gap) {
 	in.hasUnreadParts = true
 	file := in.file()
 	file.gaps = append(file.gaps, g)
-	r.indexUnread(in, g.message, g.text)
+	r.indexUnread(in, g)
 	r.warn(g.message)
 }
 
@@ -249,28 +250,4 @@ func (r *reader) refusals() error {
 		errs = append(errs[:mostShown], fmt.Errorf("and %s that cannot be read", textfmt.Plural(more, "more file")))
 	}
 	return errors.Join(errs...)
-}
-
-// ReadWhole reads one ACL file, and refuses it if it can be read only in part.
-func ReadWhole(path string) ([]Entry, error) {
-	r, err := newReader(Options{})
-	if err != nil {
-		return nil, err
-	}
-	in := &input{path: path, location: realPath(path)}
-	if in.text, err = readText(path, nil); err != nil {
-		return nil, fmt.Errorf("read ACLs: %w", err)
-	}
-	in.kind = r.kindOfNamed(in)
-	if in.kind == filekind.Lab || in.kind == filekind.Compose { // they name further files
-		in.kind = filekind.ACLs
-	}
-	r.inputs = []*input{in}
-	r.readFiles()
-	r.checkKafkaUsers()
-	r.judgeUnparsed()
-	if in.err == nil && len(in.gaps) > 0 {
-		return r.Entries, errors.New(strings.Join(r.Warnings, "\n"))
-	}
-	return r.Entries, in.err
 }

@@ -109,7 +109,7 @@ func TestLabFileGivesACLsSettingsAndVersion(t *testing.T) {
 	tree(t, "lab.yaml", labText+labACLs+"acl-file: more.csv\n", "more.csv", denyBob)
 	for _, path := range []string{"lab.yaml", "."} {
 		s := load(t, path)
-		if _, super := s.SuperUsers["User:root"]; !super || len(s.ACLs) != 2 || s.Entries[0].Line != 5 || s.Version.String() != "Kafka 3.9.1 (from lab.yaml)" {
+		if _, super := s.SuperUsers["User:root"]; !super || len(s.ACLs) != 2 || s.Entries[0].Line != 5 || s.Version.String() != "Kafka 3.9.1 (from the lab's node k)" {
 			t.Errorf("Load(%s) = %+v", path, s)
 		}
 	}

@@ -68,6 +68,11 @@ type gap struct {
 	refused bool   // a reader gave up there, so ACLs are certainly missing
 	// isSelfContained means that the place was read, and uses no other file. Only its effect is not known.
 	isSelfContained bool
+	// isOpaque means that the ACLs are somewhere else, so they may be about any principal.
+	isOpaque bool
+	included string // the file that a script runs there, or ""
+
+	file, remedy string // set only in [Setup]; see [input.remedyFor]
 }
 
 // passage is text that may affect access but is not evaluated. A change is fully understood only if the passages stay

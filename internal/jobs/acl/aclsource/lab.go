@@ -13,13 +13,37 @@ import (
 
 // LabEntries returns the ACLs that a lab creates, and those that it omits because they match no client.
 func LabEntries(lab *topology.Lab) (created, omitted []Entry, err error) {
-	created, err = labList(lab.ACLs, lab.ACLPositions, lab.ACLFile)
-	omitted, errOmitted := labList(lab.OmittedACLs, lab.ACLPositions[min(len(lab.ACLs), len(lab.ACLPositions)):], lab.OmittedACLFile)
-	return created, omitted, errors.Join(err, errOmitted)
+	acls, err := readLabACLs(lab, true)
+	return acls.created, acls.omitted, err
 }
 
-// labList returns the ACLs of a lab file's list, with the positions that are known, and then those of a file.
-func labList(listed []topology.ACL, positions []topology.Position, path string) ([]Entry, error) {
+// labACLs are the ACLs of a lab file's lists, and then those of its files.
+type labACLs struct {
+	created, omitted []Entry
+	file             *Setup // what acl-file has, or nil
+}
+
+// readLabACLs reads the ACLs of a lab. isTrusted is as for [readACLFile].
+func readLabACLs(lab *topology.Lab, isTrusted bool) (*labACLs, error) {
+	var errs []error
+	list := func(listed []topology.ACL, positions []topology.Position, path string) (all []Entry, file *Setup) {
+		all, err := listedEntries(listed, positions)
+		if err == nil && path != "" {
+			file, err = readACLFile(path, configFileOf(lab), isTrusted)
+		}
+		if errs = append(errs, err); err != nil || file == nil {
+			return all, nil
+		}
+		return append(all, file.Entries...), file
+	}
+	acls := &labACLs{}
+	acls.created, acls.file = list(lab.ACLs, lab.ACLPositions, lab.ACLFile)
+	acls.omitted, _ = list(lab.OmittedACLs, lab.ACLPositions[min(len(lab.ACLs), len(lab.ACLPositions)):], lab.OmittedACLFile)
+	return acls, errors.Join(errs...)
+}
+
+// listedEntries returns the ACLs of a lab file's list, with the positions that are known.
+func listedEntries(listed []topology.ACL, positions []topology.Position) ([]Entry, error) {
 	var all []Entry
 	var errs []error
 	for i := range listed {
@@ -28,10 +52,6 @@ func labList(listed []topology.ACL, positions []topology.Position, path string) 
 		if i < len(positions) {
 			all[i].File, all[i].Line = positions[i].File, positions[i].Line
 		}
-	}
-	if path != "" {
-		more, err := ReadWhole(path)
-		all, errs = append(all, more...), append(errs, err)
 	}
 	return all, errors.Join(errs...)
 }
@@ -75,15 +95,20 @@ func (r *reader) parseLabs() {
 
 // readLab adds the ACLs and the brokers of a lab. A lab file beside other ACL files is usually a copy of them, and would hide a change.
 func (r *reader) readLab(in *input) error {
-	created, omitted, err := LabEntries(in.lab)
+	acls, err := readLabACLs(in.lab, !in.isFromDirectory())
+	if err != nil {
+		return err
+	}
+	version, err := versionOfLab(in.lab, acls)
 	if err != nil {
 		return err
 	}
 	hasOtherACLs := slices.ContainsFunc(r.inputs, func(other *input) bool { return other != in && other.seemsToHaveACLs() })
-	if in.isFromDirectory() && hasOtherACLs && len(created) > 0 {
+	if in.isFromDirectory() && hasOtherACLs && len(acls.created) > 0 {
 		return fmt.Errorf("%s is a lab file with all ACLs of a cluster, and other files have ACLs too: name the files instead of the directory", in.path)
 	}
-	r.Entries = slices.Concat(r.Entries, created, omitted)
+	r.Entries = slices.Concat(r.Entries, acls.created, acls.omitted)
+	r.labs = append(r.labs, labVersion{Version: version, file: in.name(), isStated: in.lab.KafkaVersion != ""})
 	in.addRole("lab file")
 	for i := range in.lab.Nodes {
 		if n := &in.lab.Nodes[i]; n.Serves() && !in.lab.Behind(n) {

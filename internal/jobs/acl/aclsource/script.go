@@ -128,9 +128,9 @@ func (r *reader) checkMountedCode(in *input, run scriptRun) {
 			}
 			location := realPath(source)
 			isLoaded := slices.ContainsFunc(r.byName[filepath.Base(location)], func(file *input) bool { return file.location == location })
-			if !isLoaded && !in.isInside(location) {
+			if !isLoaded && !in.isInside(location) && !r.isExcluded(in, word) {
 				message := fmt.Sprintf("%s: %.100q is mounted from a file that is not read: name a directory that has both", in.place(call.Line), word)
-				r.addGap(in, gap{message: message})
+				r.addGap(in, gap{message: message, isOpaque: true, included: word})
 			}
 		}
 	}
@@ -139,21 +139,28 @@ func (r *reader) checkMountedCode(in *input, run scriptRun) {
 // checkUnread passes on the warnings of a script, and makes gaps of the code that it runs. A script of the directory is read by itself.
 func (r *reader) checkUnread(in *input, run scriptRun) {
 	isCovered := map[int]bool{}
-	words := map[int][]string{} // of the calls on each line
+	unreadCalls := map[int]aclscript.Call{} // the first on each line
+	words := map[int][]string{}             // of the calls on each line
 	for _, call := range run.Others {
 		words[call.Line] = append(words[call.Line], call.Words...)
 		if covered, seen := isCovered[call.Line]; call.RunsCode && (covered || !seen) {
-			isCovered[call.Line] = r.runsKnownScript(in, call)
+			isCovered[call.Line] = r.runsKnownScript(in, call) || r.isExcluded(in, includedFile(call))
+			unreadCalls[call.Line] = call
 		}
 	}
 	warnings := slices.Clone(run.Warnings)
 	for _, note := range run.Unread {
 		message := in.place(note.Line) + ": " + note.Text
+		warnings = slices.DeleteFunc(warnings, func(warning string) bool { return warning == message })
 		if isCovered[note.Line] {
-			warnings = slices.DeleteFunc(warnings, func(warning string) bool { return warning == message })
-		} else {
-			r.addGap(in, gap{message: message, text: strings.Join(words[note.Line], " ")})
+			continue
 		}
+		call := unreadCalls[note.Line]
+		g := gap{message: message, text: strings.Join(words[note.Line], " "), isOpaque: call.RunsCode, included: includedFile(call)}
+		if g.included != "" {
+			g.message += "; if it does not, add " + excludeFlagFor(g.included)
+		}
+		r.addGap(in, g)
 	}
 	r.warn(warnings...)
 }

@@ -39,7 +39,7 @@ func (r *reader) indexUncalled(in *input, run scriptRun) {
 		if !in.hasUnreadParts {
 			r.addGap(in, gap{message: message})
 		}
-		r.indexUnread(in, message, text)
+		r.indexUnread(in, gap{message: message, text: text})
 	}
 }
 

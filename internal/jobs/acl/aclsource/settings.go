@@ -27,10 +27,6 @@ var errController = errors.New("it is the configuration of a KRaft controller")
 
 // addCandidates adds each broker of a file.
 func (r *reader) addCandidates(in *input) {
-	if r.options.IgnoreSettings {
-		r.candidates = append(r.candidates, candidate{input: in})
-		return
-	}
 	brokers := []string{""}
 	_, err := candidate{input: in}.parse("")
 	if several, ok := errors.AsType[*serverconfig.SeveralBrokersError](err); ok {
@@ -56,7 +52,7 @@ func (c candidate) parse(service string) (*serverconfig.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	file := &serverconfig.File{Settings: map[string]serverconfig.Setting{}, Release: serverconfig.Release{Version: c.node.Version, Source: c.name()}}
+	file := &serverconfig.File{Settings: map[string]serverconfig.Setting{}}
 	for key, value := range properties {
 		file.Settings[key] = serverconfig.Setting{Value: value, Where: c.name() + ": node " + c.node.Name}
 	}

@@ -147,6 +147,9 @@ func (c *comparison) checkOldValues(change Change) {
 func (c *comparison) applyChange(change Change) (err error) {
 	before := c.before
 	after := c.after
+	if _, isGiven := after.Config.Properties[authorizerKey]; !isGiven { // a cluster keeps its authorizer
+		after.otherAuthorizer = before.otherAuthorizer
+	}
 	decidesAlike := before.Version.Known && after.Version.CIDR == before.Version.CIDR
 	keepsVersion := !after.Version.Known || after.SettingsFrom == before.SettingsFrom || decidesAlike
 	if change.KafkaVersion == "" && keepsVersion {

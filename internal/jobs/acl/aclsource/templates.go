@@ -49,7 +49,7 @@ func (r *reader) checkTemplates() {
 	for i := range r.Entries {
 		if e := &r.Entries[i]; files[e.File] != nil {
 			if message := r.checkPlaceholder(files[e.File], e.Line, e.Name, e.Principal, e.Host); message != "" {
-				r.unreadWords.add(message, e.Principal)
+				r.indexUnread(files[e.File], gap{message: message, text: e.Principal, isOpaque: placeholder.MatchString(e.Principal)})
 			}
 		}
 	}

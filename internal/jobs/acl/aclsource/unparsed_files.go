@@ -136,7 +136,7 @@ func (r *reader) judgeOverlay(in *input) {
 	in.addPassage(1, Uncompared, what, text)
 	leaves := func(word string) bool { return !in.isInside(path.Join(path.Dir(in.location), word)) }
 	if changesResources.MatchString(text) || slices.ContainsFunc(pathrefs.Paths(filekind.WithoutComments(text)), leaves) {
-		r.addGap(in, gap{message: warning, text: text})
+		r.addGap(in, gap{message: warning, isOpaque: true})
 	}
 }
 
@@ -192,7 +192,7 @@ func (r *reader) judgeSpecial(in *input) string {
 	if in.hidden {
 		r.warn(message)
 	} else {
-		r.addGap(in, gap{message: message})
+		r.addGap(in, gap{message: message, isOpaque: true})
 	}
 	return "link"
 }

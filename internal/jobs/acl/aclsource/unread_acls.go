@@ -2,6 +2,8 @@ package aclsource
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"net/url"
 	"regexp"
 	"slices"
@@ -9,7 +11,9 @@ import (
 	"unicode"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/pathrefs"
 )
 
 // missingACLs begins the first warning of a setup with unread ACLs. Lab files store it as a note, so it must not change.
@@ -25,31 +29,107 @@ func MissingACLs(notes []string) string {
 	return ""
 }
 
-// warnOfMissingACLs puts that warning first, because a lab file keeps only the first notes.
-func (r *reader) warnOfMissingACLs() {
-	var names []string
+// findMissingACLs records the files that may have ACLs that were not read.
+func (r *reader) findMissingACLs() {
 	for _, in := range r.inputs {
-		if in.mayUseAnyFile() {
-			names = append(names, in.name())
+		for _, g := range in.gaps {
+			if !g.isSelfContained {
+				g.file, g.remedy = in.name(), in.remedyFor(g)
+				r.missing = append(r.missing, g)
+			}
 		}
 	}
-	if len(names) > 0 {
-		r.Warnings = slices.Insert(r.Warnings, 0, missingACLs+firstNames(names, maxListedNames))
+}
+
+// remedyFor returns the flag that leaves out the ACLs of a gap, or "" if there is none.
+func (in *input) remedyFor(g gap) string {
+	switch {
+	case g.included != "":
+		return excludeFlagFor(g.included)
+	case in.isFromDirectory():
+		return pathrefs.ExcludeFlag(in.relPath)
 	}
+	return ""
+}
+
+// warnOfMissingACLs puts that warning first.
+func (r *reader) warnOfMissingACLs() {
+	var names []string
+	for _, g := range r.missing {
+		names = append(names, g.file)
+	}
+	if len(names) > 0 {
+		r.Warnings = slices.Insert(r.Warnings, 0, missingACLs+firstNames(slices.Compact(names), maxListedNames))
+	}
+}
+
+// ErrUnread means that there is no answer, because ACLs that were not read may decide.
+var ErrUnread = errors.New("no result, because ACLs may be missing")
+
+// CheckAllRead returns [ErrUnread] if the files may have ACLs that were not read.
+func (s *Setup) CheckAllRead() error { return unreadError(s.missing) }
+
+// CheckReadFor returns [ErrUnread] if ACLs that were not read may be about a user: they mention its name or User:*,
+// or do not show their principals.
+func (s *Setup) CheckReadFor(name string) error {
+	return unreadError(slices.Concat(s.unreadWords.find(nameWords(name)...), s.unreadWords.find(acl.Everybody)))
+}
+
+// unreadError names the first gaps, and the ways to close them. It is nil without gaps.
+func unreadError(gaps []gap) error {
+	if len(gaps) == 0 {
+		return nil
+	}
+	const mostShown = 10
+	var lines, flags []string
+	hasFlagForAll := true
+	for _, g := range gaps {
+		line := textfmt.Printable(g.message)
+		if len(lines) == mostShown {
+			lines = append(lines, "and further places")
+			break
+		}
+		if !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+		hasFlagForAll = hasFlagForAll && g.remedy != ""
+		if g.remedy != "" && !slices.Contains(flags, g.remedy) {
+			flags = append(flags, g.remedy)
+		}
+	}
+	advice := "Give the output of kafka-acls.sh --list instead"
+	if slices.ContainsFunc(gaps, func(g gap) bool { return g.included != "" }) {
+		advice += ", or a copy of the script with the commands of the file that it runs"
+	}
+	advice += "."
+	if !hasFlagForAll {
+		advice += "\nIf a line that is named above adds and hides no ACL, remove it from a copy of its file."
+	}
+	if len(flags) > 0 {
+		advice += "\nFor files that apply no ACL to this cluster, add " + textfmt.Printable(strings.Join(flags, " "))
+	}
+	return fmt.Errorf("%s\n%w. %s", strings.Join(lines, "\n"), ErrUnread, advice)
 }
 
 var (
 	// namedPrincipal matches an option or a field that has a principal.
 	namedPrincipal = regexp.MustCompile(`principal\W+\w+(:|%3A)`)
-	// computedPrincipal matches one whose value is expanded, or filled in by printf.
-	computedPrincipal = regexp.MustCompile(`principal\W+("[^"]*|\S*)([$\x60]|%s)`)
+	// computedPrincipal matches one whose value is expanded, or filled in by printf or a template.
+	computedPrincipal = regexp.MustCompile(`principal\W+("[^"]*|\S*)([$\x60]|%s|\{\{|<%)`)
+	templateAction    = regexp.MustCompile(`\{\{|<%`)
 )
 
-// indexUnread records whom a text with unread ACLs mentions. A principal that the text does not spell out may come
-// from anywhere in its file, from a file of variables, or from a ConfigMap or Secret.
-func (r *reader) indexUnread(in *input, message, text string) {
-	r.unreadWords.add(message, text)
+// indexUnread records whom the unread ACLs of a gap mention. A principal that the text does not spell out may come
+// from anywhere in its file, from a file of variables, or from a ConfigMap or Secret. In a template it may be anybody.
+func (r *reader) indexUnread(in *input, g gap) {
+	text := g.text
+	place := gap{message: g.message, included: g.included, remedy: in.file().remedyFor(g)}
 	spellsOut := namedPrincipal.MatchString(text) && !computedPrincipal.MatchString(text)
+	if g.isOpaque || !spellsOut && templateAction.MatchString(text) {
+		r.unreadWords.add(place, acl.Everybody)
+		return
+	}
+	r.unreadWords.add(place, text)
 	if spellsOut || !strings.ContainsAny(text, "$`") || in.isIndexed {
 		return
 	}
@@ -63,7 +143,7 @@ func (r *reader) indexUnread(in *input, message, text string) {
 	for _, source := range sources {
 		if !source.isIndexed {
 			source.isIndexed = true
-			r.unreadWords.add(message, string(source.text))
+			r.unreadWords.add(place, string(source.text))
 		}
 	}
 }
@@ -86,11 +166,11 @@ func percentDecoded(text string) string {
 
 // unreadWords indexes the texts with ACLs that were not read.
 type unreadWords struct {
-	messages []string         // of each text; it begins with the place
-	texts    map[string][]int // the ascending indexes of the texts that have a word
+	places []gap            // of each text
+	texts  map[string][]int // the ascending indexes of the texts that have a word
 }
 
-func (u *unreadWords) add(message, text string) {
+func (u *unreadWords) add(place gap, text string) {
 	if u.texts == nil {
 		u.texts = map[string][]int{}
 	}
@@ -104,15 +184,15 @@ func (u *unreadWords) add(message, text string) {
 	}
 	slices.Sort(words)
 	for _, word := range slices.Compact(words) {
-		u.texts[word] = append(u.texts[word], len(u.messages))
+		u.texts[word] = append(u.texts[word], len(u.places))
 	}
-	u.messages = append(u.messages, message)
+	u.places = append(u.places, place)
 }
 
-// find returns the message of the first text that has all the words, or "".
-func (u *unreadWords) find(words ...string) string {
+// find returns the places of the texts that have all the words.
+func (u *unreadWords) find(words ...string) (found []gap) {
 	if len(words) == 0 {
-		return ""
+		return nil
 	}
 	for _, i := range u.texts[words[0]] {
 		lacks := func(word string) bool {
@@ -120,10 +200,10 @@ func (u *unreadWords) find(words ...string) string {
 			return !has
 		}
 		if !slices.ContainsFunc(words, lacks) {
-			return u.messages[i]
+			found = append(found, u.places[i])
 		}
 	}
-	return ""
+	return found
 }
 
 // nameWords splits a text so that ann is not found in joanne or ann-test, but in ${NAME:-ann}.
@@ -131,12 +211,4 @@ func nameWords(text string) []string {
 	return strings.FieldsFunc(strings.ReplaceAll(text, ":-", " "), func(c rune) bool {
 		return !unicode.IsLetter(c) && !unicode.IsDigit(c) && !strings.ContainsRune("-_.", c)
 	})
-}
-
-// UnreadAbout returns the place of ACLs that were not read and mention a user's name or User:*, with the reason, or "".
-func (s *Setup) UnreadAbout(name string) string {
-	if message := s.unreadWords.find(nameWords(name)...); message != "" {
-		return message
-	}
-	return s.unreadWords.find(acl.Everybody)
 }

@@ -22,7 +22,7 @@ func (r *reader) checkVariables(in *input, run scriptRun) {
 		message := fmt.Sprintf("%s: $%s decides an ACL, and %s may set it: set it in the script, or only in the container that runs it",
 			in.place(in.linesAbove+1), name, setter.name())
 		r.addUncertain(message)
-		r.addGap(in, gap{message: message})
+		r.addGap(in, gap{message: message, isOpaque: true})
 	}
 	for _, name := range slices.Concat(run.Assumed, slices.Sorted(maps.Keys(run.options.Env))) {
 		if !in.mentions(name) {

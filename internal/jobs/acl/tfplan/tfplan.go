@@ -103,6 +103,7 @@ func (p *Plan) AddTo(review *aclsource.Review) {
 	p.fill(review.Before, p.before)
 	p.fill(review.After, p.after)
 	review.Doubts = append(review.Doubts, p.doubts...)
+	review.DoubtAuthorizer()
 	slices.SortStableFunc(review.Doubts, func(a, b aclsource.Doubt) int { return cmp.Compare(b.Weight, a.Weight) })
 }
 

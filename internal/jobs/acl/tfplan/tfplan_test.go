@@ -9,6 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/tfplan"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // grant returns the attributes of a kafka_acl on a topic, or null without a topic.
@@ -65,7 +66,7 @@ func checkPlans(t *testing.T, cases map[string]*planCase) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		review := &aclsource.Review{Before: &aclsource.Setup{}, After: &aclsource.Setup{}}
+		review := &aclsource.Review{Before: &aclsource.Setup{Config: &serverconfig.Config{}}, After: &aclsource.Setup{Config: &serverconfig.Config{}}}
 		plan.AddTo(review)
 		if before, after := topics(review.Before), topics(review.After); before != c.before || after != c.after {
 			t.Errorf("%s: topics = %q to %q, want %q to %q", name, before, after, c.before, c.after)
@@ -198,7 +199,7 @@ func TestOnlyANewLoginTakesNoPermissionAway(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		review := &aclsource.Review{Before: &aclsource.Setup{}, After: &aclsource.Setup{}}
+		review := &aclsource.Review{Before: &aclsource.Setup{Config: &serverconfig.Config{}}, After: &aclsource.Setup{Config: &serverconfig.Config{}}}
 		plan.AddTo(review)
 		if len(review.Doubts) != 1 || review.Doubts[0].OnlyGains != want {
 			t.Errorf("%s: Doubts = %+v, want one with OnlyGains %t", actions, review.Doubts, want)

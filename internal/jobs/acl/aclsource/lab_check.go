@@ -1,6 +1,7 @@
 package aclsource
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -9,15 +10,20 @@ import (
 
 const authorizerKey = "authorizer.class.name"
 
-// CheckLab refuses a lab whose ACLs cannot be created. The error has the place of the first ACL.
+// CheckLab refuses a lab whose ACLs cannot be read or created, or would not decide as they do in its cluster.
 func CheckLab(lab *topology.Lab) error {
-	lacking := withoutAuthorizer(lab)
-	if len(lacking) == 0 {
-		return nil
-	}
-	acls, _, err := LabEntries(lab)
-	if err != nil || len(acls) == 0 {
+	acls, err := readLabACLs(lab, true)
+	if err != nil {
 		return err
+	}
+	return cmp.Or(checkHasAuthorizer(lab, acls.created), checkRanges(lab, acls))
+}
+
+// checkHasAuthorizer refuses ACLs that no broker can create. The error has the place of the first.
+func checkHasAuthorizer(lab *topology.Lab, acls []Entry) error {
+	lacking := withoutAuthorizer(lab)
+	if len(lacking) == 0 || len(acls) == 0 {
+		return nil
 	}
 	place := acls[0].File
 	if acls[0].Line > 0 {

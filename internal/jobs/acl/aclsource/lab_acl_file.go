@@ -1,0 +1,95 @@
+package aclsource
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// This file reads a lab's acl-file as the ACL commands read their arguments, with the lab's config-file as --properties.
+
+// ReadWhole reads a file or directory of ACLs, and refuses it if the cluster would not apply exactly those.
+func ReadWhole(path string) ([]Entry, error) {
+	setup, err := readACLFile(path, nil, true)
+	if err != nil {
+		return nil, err
+	}
+	return setup.Entries, nil
+}
+
+// readACLFile is [ReadWhole] with a broker's settings. If they are nil, it takes those among the files. A path that is
+// not trusted cannot lead to further files.
+func readACLFile(path string, config *serverconfig.Config, isTrusted bool) (*Setup, error) {
+	r, err := newReader(Options{Files: []string{path}, IgnoreSettings: config != nil})
+	if err != nil {
+		return nil, err
+	}
+	r.Config = config
+	r.inputs = slices.DeleteFunc(r.inputs, func(in *input) bool { return in.kind == filekind.Lab && in.isFromDirectory() })
+	for _, in := range r.inputs {
+		if in.kind == filekind.Lab || in.kind == filekind.Compose && !isTrusted {
+			in.kind = filekind.ACLs
+		}
+	}
+	if err = r.read(context.Background()); err == nil { // only a cluster needs a context
+		err = cmp.Or(r.CheckWhole(), r.checkAllApplied(), r.CheckEmpty())
+	}
+	if err != nil && strings.Contains(err.Error(), " --") {
+		err = fmt.Errorf("%w\n%s", err, flagsInLabs)
+	}
+	return r.Setup, err
+}
+
+const flagsInLabs = "A lab file takes no flags of the ACL commands. For --properties, use config-file; for --set, config; " +
+	"for --exclude, a smaller directory or the output of brokerlab acls export."
+
+// checkAllApplied returns an error for a KafkaUser with ACLs that Strimzi does not apply.
+func (r *reader) checkAllApplied() error {
+	if len(r.Unread) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s\nThe cluster does not get its ACLs from this file: correct the KafkaUser, or move it out of acl-file",
+		textfmt.Printable(r.Unread[0]))
+}
+
+// checkedBroker returns the first broker of a lab that clients connect to, or nil.
+func checkedBroker(lab *topology.Lab) *topology.Node {
+	if names := lab.ClientBrokers(); len(names) > 0 {
+		return lab.NodeNamed(names[0])
+	}
+	return nil
+}
+
+// configFileOf returns what the config-file of a lab's broker says about the authorizer, the Kafka version and the
+// KafkaUsers. It is nil without such a file.
+func configFileOf(lab *topology.Lab) *serverconfig.Config {
+	n := checkedBroker(lab)
+	if n == nil || n.ConfigSource == nil {
+		return nil
+	}
+	whole, hasFile := n.ConfigSource.File.(*serverconfig.File)
+	if !hasFile {
+		return nil
+	}
+	part := &serverconfig.File{Settings: map[string]serverconfig.Setting{}, Release: whole.Release}
+	for _, key := range []string{authorizerKey, kafkaversion.FromProtocol, kafkaversion.FromZooKeeper} {
+		if value, isOverridden := n.ConfigSource.Overrides[key]; isOverridden {
+			part.Settings[key] = serverconfig.Setting{Value: value, Where: n.ConfigSource.Places[key]}
+		} else if setting, isSet := whole.Settings[key]; isSet {
+			part.Settings[key] = setting
+		}
+	}
+	config, err := serverconfig.FromFile("", part, nil)
+	if err != nil { // a placeholder, which the checks of the lab's configs report
+		return &serverconfig.Config{Release: whole.Release}
+	}
+	return config
+}
