@@ -4,7 +4,7 @@ import (
 	"encoding/csv"
 	"fmt"
 	"io"
-	"strings"
+	"regexp"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
@@ -24,28 +24,18 @@ func ksmFields(b acl.Binding) []string {
 	}
 }
 
-// formulaWarnings returns a warning if a spreadsheet would evaluate any cell as a formula. Such cells are not escaped,
-// because the file is meant for a program.
-func formulaWarnings(acls []acl.Binding) []string {
-	var cells []string
-	for _, b := range acls {
-		for _, cell := range []string{b.Principal, b.Name, b.Host} {
-			startsLikeFormula := strings.IndexAny(strings.TrimSpace(cell), "=+-@") == 0
-			if startsLikeFormula {
-				cells = append(cells, cell)
-			}
+// formulaStart matches what makes a spreadsheet run a cell. In many locales, a semicolon also starts a cell.
+var formulaStart = regexp.MustCompile(`(^|;"*)[\s\pZ]*[=+@-]`)
+
+// ksmLimitation returns the reason why the CSV file cannot have b, or "" if it can. A formula cannot be escaped, because
+// kafka-security-manager would take the escape for a part of the name.
+func ksmLimitation(b acl.Binding) string {
+	for _, cell := range ksmFields(b) {
+		if formulaStart.MatchString(cell) {
+			return fmt.Sprintf("a spreadsheet would run the cell %q as a formula: use the format %s", shorten(cell), JSONLines)
 		}
 	}
-	if len(cells) == 0 {
-		return nil
-	}
-	description := fmt.Sprintf("the cell %q", shorten(cells[0]))
-	if len(cells) > 1 {
-		description += fmt.Sprintf(" (and %d more)", len(cells)-1)
-	}
-	return []string{
-		"a spreadsheet takes " + description + " for a formula: import the file as text instead of opening it",
-	}
+	return ""
 }
 
 // writeKSM writes the CSV file of kafka-security-manager, with a header and one row per ACL.

@@ -57,7 +57,7 @@ func Export(w io.Writer, f Format, acls []acl.Binding, o Options) ([]string, err
 		o.KafkaUsers = cmp.Or(o.KafkaUsers, &KafkaUsers{})
 		return o.KafkaUsers.warnings(acls), writeStrimzi(w, acls, o)
 	case KSM:
-		return formulaWarnings(acls), writeKSM(w, acls)
+		return nil, writeKSM(w, acls)
 	case KSMYAML:
 		return nil, writeKSMYAML(w, acls)
 	case Terraform:
@@ -111,7 +111,9 @@ func formatLimitation(scratch *loader, f Format, b acl.Binding) string {
 		return terraformLimitation(b)
 	case KSMYAML:
 		return ksmYAMLLimitation(b)
-	case KSM, JSONLines, Table, List:
+	case KSM:
+		return ksmLimitation(b)
+	case JSONLines, Table, List:
 	}
 	return ""
 }

@@ -34,13 +34,19 @@ func TestKafkaUsersGetTheChosenAPIVersionAndCluster(t *testing.T) {
 	}
 }
 
-func TestACellThatLooksLikeAFormulaIsKeptWithAWarning(t *testing.T) {
+func TestACellThatASpreadsheetWouldRunIsRefused(t *testing.T) {
 	t.Parallel()
-	for name, want := range map[string]int{"=1+1": 1, "+x": 1, "-x": 1, "@x": 1, "a=b": 0} {
+	for name, isRefused := range map[string]bool{
+		"=1+1": true, "+x": true, "-x": true, "@x": true, " =1": true, "a;=1+1": true, "a=b": false, "a-b;c": false,
+	} {
+		acls := []acl.Binding{newBinding(acl.Group, name, acl.Literal, "User:a", "*", acl.Read, acl.Allow)}
 		var out strings.Builder
-		warnings, err := Export(&out, KSM, []acl.Binding{newBinding(acl.Group, name, acl.Literal, "User:a", "*", acl.Read, acl.Allow)}, Options{})
-		if err != nil || len(warnings) != want || !strings.Contains(out.String(), ","+name+",") {
-			t.Errorf("Export(%q) = %q, %v and %q, want the same bytes and %d warnings", name, warnings, err, out.String(), want)
+		err := Write(&out, KSM, acls)
+		if (err != nil) != isRefused || (out.Len() == 0) != isRefused {
+			t.Errorf("Write(%q) = %v and %q, want refused = %v", name, err, out.String(), isRefused)
+		}
+		if err = Write(&out, JSONLines, acls); err != nil {
+			t.Errorf("Write(%q) in the format that the refusal names = %v", name, err)
 		}
 	}
 }

@@ -162,6 +162,6 @@ func TestExportPrintsAdviceForStrimziAndSpreadsheets(t *testing.T) {
 	expectACLs(t, export+" --to strimzi --strimzi-api-version v1 --strimzi-cluster main", 0, "kafka.strimzi.io/v1 kind", `strimzi.io/cluster: "main"`, "!use --strimzi-api-version", "!--strimzi-cluster NAME")
 	expectACLs(t, export+" --to strimzi --strimzi-api-version v2", 2, "one of v1, v1beta2")
 	expectACLs(t, export+" --to jsonl --strimzi-cluster main", 2, "need --to strimzi")
-	expectACLs(t, export+" --to ksm-csv", 0, ",=1+1,", `takes the cell "=1+1" for a formula`)
+	expectACLs(t, export+" --to ksm-csv", 1, "jsonl", "!KafkaPrincipal")
 	expectACLs(t, "export --to strimzi --acls "+writeReadACLs(t, "ALLOW User:ann t *", "ALLOW User:CN=ann t *"), 1, "cannot keep both", "!apiVersion")
 }
