@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
 )
 
 // kafkaUser is what decides, besides its ACLs, whether a KafkaUser gets access.
@@ -85,6 +87,7 @@ func (r *reader) userOperators() (operators []userOperator) {
 func (r *reader) checkKafkaUsers() {
 	operators := r.userOperators()
 	hasSettings := r.Config != nil && r.WholeConfig()
+	hasKustomization := slices.ContainsFunc(r.inputs, (*input).isKustomization)
 	reported := map[*input]bool{}
 	appliedIn := map[string]*input{} // by the user's name
 	for _, user := range r.kubernetes.users {
@@ -98,6 +101,11 @@ func (r *reader) checkKafkaUsers() {
 			continue
 		}
 		message := fmt.Sprintf("%s: Strimzi ignores the KafkaUser %.100q: %s", user.file.place(user.line), user.name, why)
+		if hasKustomization && !user.paused {
+			message = fmt.Sprintf("%s: the label strimzi.io/cluster and the namespace of the KafkaUser %.100q are "+
+				"unknown, because Kustomize may set them: give the output of kustomize build instead of the directory",
+				user.file.place(user.line), user.name)
+		}
 		twin := appliedIn[user.name]
 		if hasSettings { // users alone describe no cluster
 			r.IgnoredUsers = append(r.IgnoredUsers, IgnoredUser{
@@ -114,6 +122,11 @@ func (r *reader) checkKafkaUsers() {
 	if len(own) > 0 && !slices.ContainsFunc(own, func(o userOperator) bool { return o.deployed }) {
 		r.warn(own[0].place + ": the Kafka resource has no userOperator, so the KafkaUsers apply only if a User Operator is deployed on its own")
 	}
+}
+
+// isKustomization reports whether Kustomize may change other files by this one.
+func (in *input) isKustomization() bool {
+	return in.kind == filekind.Overlay && in.owner == nil && !in.hidden && filekind.IsKustomize(in.relPath, in.text)
 }
 
 func operatorsOf(cluster string, all []userOperator) []userOperator {
