@@ -112,7 +112,7 @@ var changesResources = regexp.MustCompile(`(?m)^(patches\w*|replacements|transfo
 // judgeOverlay covers a Helm or Kustomize file. A Kustomization that does more than list the files beside it is a gap.
 func (r *reader) judgeOverlay(in *input) {
 	const what = "a Kustomize or Helm file, which is not applied (render these first)"
-	if in.owner != nil || in.hidden || !filekind.IsKustomize(in.relPath, in.text) {
+	if !in.isKustomization() {
 		in.addWholeAsPassage(Uncompared, what)
 		return
 	}
