@@ -113,7 +113,8 @@ func TestAGrantThatCanOpenTheClusterHasAWarning(t *testing.T) {
 		"CLUSTER_ACTION 10.0.0.7 Cluster:LITERAL:kafka-cluster BrokerRegistration":     true,
 		"ALTER_CONFIGS 10.0.0.7 Cluster:LITERAL:kafka-cluster IncrementalAlterConfigs": true,
 		"CREATE_TOKENS 10.0.0.7 User:LITERAL:User:admin CreateDelegationToken":         true,
-		"DESCRIBE 10.0.0.7 Cluster:LITERAL:kafka-cluster DescribeAcls":                 false,
+		"DESCRIBE 10.0.0.7 Cluster:LITERAL:kafka-cluster DescribeAcls":                 true,
+		"DESCRIBE_CONFIGS 10.0.0.7 Cluster:LITERAL:kafka-cluster DescribeConfigs":      false,
 		"ALTER 10.0.0.7 Topic:LITERAL:orders CreatePartitions":                         false,
 	} {
 		denied := writeAuthorizerLog(t, servedRead, "User:shop Denied "+request+" DefaultDeny")
@@ -131,6 +132,18 @@ func TestAGrantThatCanOpenTheClusterHasAWarning(t *testing.T) {
 			if warns := strings.Contains(out+errs, "warning: "); warns != risky {
 				t.Errorf("%v for %s warns = %t, want %t\n%s%s", args, request, warns, risky, out, errs)
 			}
+		}
+	}
+}
+
+func TestADenialThatKafkaTopicsIgnoresSaysSo(t *testing.T) {
+	t.Parallel()
+	for request, isIgnored := range map[string]bool{"ListPartitionReassignments": true, "DescribeAcls": false} {
+		log := writeAuthorizerLog(t, "User:shop Denied DESCRIBE 10.0.0.7 Cluster:LITERAL:kafka-cluster "+request+" DefaultDeny")
+		notes := strings.Join(explainDenial(t, writeACLsWithRead(t), log).Notes, "\n")
+		_, _, errs := suggestRows(t, "--log", log, "--include-denied")
+		if strings.Contains(notes, "kafka-topics.sh") != isIgnored || strings.Contains(errs, "kafka-topics.sh") != isIgnored {
+			t.Errorf("for %s, want the tool named = %v:\n%s\n%s", request, isIgnored, notes, errs)
 		}
 	}
 }

@@ -21,12 +21,14 @@ const (
 
 	keepsHost = "the host is the client's address, because * would undo a host restriction"
 	hasZone   = "the zone after % numbers an interface of one node, and can change when it restarts"
+	toolWorks = "kafka-topics.sh --describe works without this ACL, because it ignores a denied ListPartitionReassignments"
 
 	anonymous      = "the client did not authenticate, so this applies to every client without credentials; in production, use the application's principal"
 	changesACLs    = "ALTER on the cluster lets a principal change every ACL and SCRAM credential; for WriteTxnMarkers, CLUSTER_ACTION is enough"
 	actsAsBroker   = "CLUSTER_ACTION lets a principal act as a broker, which can read every topic; grant it only to brokers and controllers"
 	changesBrokers = "ALTER_CONFIGS on the cluster lets a principal change how brokers authenticate clients, and so act as a broker"
 	deletesTopics  = "DELETE on the cluster lets a principal delete every topic, even against a DENY, and kafka-acls.sh refuses to add it; prefer DELETE on the topics"
+	showsACLs      = "DESCRIBE on the cluster lets a principal list every ACL, group and SCRAM user"
 	coversAll      = "a wildcard covers every resource of its type, and with " + aclsource.AllowEveryoneKey + " closes them all to other principals"
 	actsAsUser     = "CREATE_TOKENS lets a principal log in as that user, who may be a broker or an administrator"
 )
@@ -94,6 +96,9 @@ func (p *Proposer) propose(n *Need, q acl.Query, pattern acl.Pattern) Proposal {
 	if strings.Contains(b.Host, "%") {
 		notes = append(notes, hasZone)
 	}
+	if n.Request == "ListPartitionReassignments" {
+		notes = append(notes, toolWorks)
+	}
 	return Proposal{ACL: b, Warnings: warnings(b), Notes: notes}
 }
 
@@ -141,9 +146,10 @@ func warnings(b acl.Binding) (texts []string) {
 		{acl.Cluster, acl.ClusterAction, actsAsBroker},
 		{acl.Cluster, acl.AlterConfigs, changesBrokers},
 		{acl.Cluster, acl.Delete, deletesTopics},
+		{acl.Cluster, acl.Describe, showsACLs},
 		{acl.User, acl.CreateTokens, actsAsUser},
 	} {
-		if b.Type == risk.resource && allows(b, risk.operation) {
+		if b.Type == risk.resource && b.Operation == risk.operation {
 			texts = append(texts, risk.text)
 		}
 	}
