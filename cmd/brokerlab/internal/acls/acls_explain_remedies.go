@@ -66,8 +66,8 @@ func remedyLines(l *aclexplain.Logged) (lines []string) {
 			lines = append(lines, "# For a "+cmp.Or(r.Role, "monitor or another tool that only describes it")+":")
 		}
 		lines = append(lines, remedyText(r.Remedy))
-		if p := l.PrefixFix; p != nil && p.Role == r.Role {
-			comment := fmt.Sprintf("# Or, for anyone's groups that begin with %q:", p.Prefix)
+		if p := cmp.Or(r.PrefixFix, l.PrefixFix); p != nil && p.Role == r.Role {
+			comment := fmt.Sprintf("# Or, for anyone's names that begin with %q:", p.Prefix)
 			lines = append(lines, comment, remedyText(p.Remedy))
 		}
 	}

@@ -48,8 +48,7 @@ func (l *Logged) HasDecidingRule() bool { return !l.WithoutACLs && !l.Unread && 
 // decisions stand. An error says why requests may fail although no answer says so. With [aclsource.ErrUnread], the denials of
 // some principals have only the log's decision.
 func (e *Explainer) Denials(t *acltraffic.Traffic, hasACLs bool) (answers []Answer, err error) {
-	proposer := acltraffic.NewProposer(t, e.setup, acltraffic.Options{})
-	advice := adviser{proposer, e.setup, acltraffic.NewRoles(t, proposer.Judge), e.setup.KafkaUsers.ByPrincipal()}
+	advice := newAdviser(t, e.setup)
 	var unread error
 	for n := range t.Denied() {
 		a := e.Explain(Query{Query: n.Query, Identity: &Identity{Principal: n.Principal}})

@@ -20,12 +20,14 @@ type Remedy struct {
 type RoleFix struct {
 	Role string `json:"role"` // consumer, producer or monitor
 	Remedy
+
+	PrefixFix *PrefixFix `json:"prefixFix,omitempty"` // only if the client may be a consumer or a producer
 }
 
-// PrefixFix is the alternative for a group whose name looks generated.
+// PrefixFix is the alternative for a group, transactional ID or topic whose name looks generated.
 type PrefixFix struct {
 	Prefix string `json:"prefix"`
-	Role   string `json:"role,omitempty"` // consumer, if it grants READ after a denied DESCRIBE
+	Role   string `json:"role,omitempty"` // consumer or producer, if it grants what that role needs after a denied DESCRIBE
 	Remedy
 }
 
@@ -33,9 +35,18 @@ type PrefixFix struct {
 type adviser struct {
 	*acltraffic.Proposer
 
-	setup *aclsource.Setup
-	roles *acltraffic.Roles
-	users map[string]aclfile.KafkaUser // by principal
+	setup    *aclsource.Setup
+	roles    *acltraffic.Roles
+	prefixes *acltraffic.Prefixes
+	users    map[string]aclfile.KafkaUser // by principal
+}
+
+func newAdviser(t *acltraffic.Traffic, setup *aclsource.Setup) adviser {
+	proposer := acltraffic.NewProposer(t, setup, acltraffic.Options{})
+	return adviser{
+		Proposer: proposer, setup: setup, roles: acltraffic.NewRoles(t, proposer.Judge),
+		prefixes: acltraffic.NewPrefixes(t, setup.ACLs), users: setup.KafkaUsers.ByPrincipal(),
+	}
 }
 
 // advise adds the remedies for a denial, or the reason why there is none.
@@ -54,13 +65,13 @@ func (v adviser) advise(a *Answer, n *acltraffic.Need) {
 		a.Logged.Role = role.Name
 		a.Logged.Remedy = v.remedyFor(a, n, role)
 		if n.Type == acl.Group { // a lag monitor that may read a topic looks the same
-			a.Logged.RoleFixes = []RoleFix{{"monitor", a.Logged.remedyOf(p.ACL)}}
+			a.Logged.RoleFixes = []RoleFix{{Role: "monitor", Remedy: a.Logged.remedyOf(p.ACL)}}
 		}
 	} else {
 		a.Logged.Remedy = a.Logged.remedyOf(p.ACL)
 		for _, role := range n.PossibleRoles() {
 			if remedy := v.remedyFor(a, n, role); remedy.Fix != "" {
-				a.Logged.RoleFixes = append(a.Logged.RoleFixes, RoleFix{role.Name, remedy})
+				a.Logged.RoleFixes = append(a.Logged.RoleFixes, RoleFix{Role: role.Name, Remedy: remedy})
 			}
 		}
 	}
@@ -83,7 +94,7 @@ func (v adviser) findKafkaUser(a *Answer, b acl.Binding) {
 		a.Logged.KafkaUser = &user
 	}
 	if why := v.setup.WhyIgnored(b.Principal); why != "" {
-		a.Notes = append(a.Notes, "an entry has no effect until this is corrected: "+why)
+		a.Notes = append(a.Notes, "an entry works only if Strimzi applies the user: "+why)
 	}
 }
 
@@ -106,29 +117,48 @@ func (v adviser) remedyFor(a *Answer, n *acltraffic.Need, role acltraffic.Role) 
 	return a.Logged.remedyOf(p.ACL)
 }
 
-// offerPrefix notes that a group's name looks generated, and adds the remedy that also covers the next name.
+// offerPrefix notes that a name looks generated, and adds the remedies that also cover the next name.
 func (v adviser) offerPrefix(a *Answer, n *acltraffic.Need) {
-	prefix, isGenerated := acltraffic.GeneratedPrefix(n.Name)
-	if n.Type != acl.Group || !isGenerated {
+	prefix, isGenerated := v.prefixes.For(n.Principal, n.Type, n.Name)
+	if !isGenerated {
 		return
 	}
-	q := n.Query
-	alternative := PrefixFix{Prefix: prefix}
-	if roles := n.PossibleRoles(); len(roles) > 0 { // a group has only one
-		q = roles[0].Next(n)
-		alternative.Role = roles[0].Name
-	}
-	note := "the group's name looks generated, so the next start may be denied again: set a fixed group.id"
-	isNarrow := prefix != "" && !acltraffic.CoversNameOfOthers(v.setup.ACLs, n.Principal, n.Type, prefix)
-	if p := v.ProposePrefix(n, q, prefix); isNarrow && p.Refusal == nil {
-		alternative.Remedy = a.Logged.remedyOf(p.ACL)
-		a.Logged.PrefixFix = &alternative
-		note += ", or grant the prefix"
-		if v.AllowEveryone {
-			note += ", which closes all groups with that prefix to other principals"
+	l := a.Logged
+	role := l.Role
+	if roles := n.PossibleRoles(); len(roles) == 1 {
+		role = roles[0].Name
+	} else if role == "" {
+		for i := range l.RoleFixes {
+			l.RoleFixes[i].PrefixFix = v.prefixFix(l, n, prefix, l.RoleFixes[i].Role)
 		}
 	}
+	l.PrefixFix = v.prefixFix(l, n, prefix, role)
+	note := "the name looks generated, so the next one may be denied again: configure a fixed name, or "
+	switch {
+	case l.PrefixFix == nil:
+		note += "a prefix that no other principal uses"
+	case v.AllowEveryone:
+		note += "grant the prefix, which closes all names with that prefix to other principals"
+	default:
+		note += "grant the prefix"
+	}
 	a.Notes = append(a.Notes, note)
+}
+
+// prefixFix returns the remedy that grants on a prefix what a role needs, or the denied operation if the role is "". It
+// returns nil if there is none.
+func (v adviser) prefixFix(l *Logged, n *acltraffic.Need, prefix, role string) *PrefixFix {
+	q := n.Query
+	for _, possible := range n.PossibleRoles() {
+		if possible.Name == role {
+			q = possible.Next(n)
+		}
+	}
+	p := v.ProposePrefix(n, q, prefix)
+	if prefix == "" || p.Refusal != nil {
+		return nil
+	}
+	return &PrefixFix{Prefix: prefix, Role: role, Remedy: l.remedyOf(p.ACL)}
 }
 
 // noteSuccess says why a logged request succeeds today, and whether its client's next request would still be denied.

@@ -2,12 +2,7 @@ package acltraffic
 
 import (
 	"iter"
-	"maps"
 	"regexp"
-	"slices"
-	"strings"
-
-	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
 // stem hides the generated parts of a group's name, which change when its application restarts.
@@ -22,9 +17,9 @@ var (
 	hexTail = regexp.MustCompile(`(^|[-_.])[0-9a-f]+$`)
 )
 
-// GeneratedPrefix reports whether a name looks generated, and returns its fixed start, or "" if that is too short to
+// generatedPrefix reports whether a name looks generated, and returns its fixed start, or "" if that is too short to
 // tell one application from another.
-func GeneratedPrefix(name string) (prefix string, isGenerated bool) {
+func generatedPrefix(name string) (prefix string, isGenerated bool) {
 	if match := toolGroup.FindStringSubmatch(name); match != nil {
 		return match[1], true
 	}
@@ -37,33 +32,6 @@ func GeneratedPrefix(name string) (prefix string, isGenerated bool) {
 		return "", true
 	}
 	return prefix, true
-}
-
-// CoversNameOfOthers reports whether a prefix covers a name that another principal's ACL names or has the prefix of.
-// Topics are shared by design, and so is the prefix of the groups of one of Kafka's tools.
-func CoversNameOfOthers(acls []acl.Binding, principal string, kind acl.ResourceType, prefix string) bool {
-	isShared := kind == acl.Topic || toolGroup.MatchString(prefix+"0")
-	return !isShared && slices.ContainsFunc(acls, func(b acl.Binding) bool {
-		isOfOthers := b.Type == kind && b.Principal != principal
-		overlaps := strings.HasPrefix(b.Name, prefix) || b.Kind == acl.Prefixed && strings.HasPrefix(prefix, b.Name)
-		return isOfOthers && overlaps
-	})
-}
-
-// usedNames returns the groups and transactional IDs that each principal has used, with or without an ACL of its own.
-func (t *Traffic) usedNames() []acl.Binding {
-	used := map[acl.Binding]bool{}
-	for _, s := range t.allowed() {
-		isOwned := s.Type == acl.Group || s.Type == acl.TransactionalID
-		if !isOwned || s.Operation == acl.Describe { // a monitor describes those of others
-			continue
-		}
-		for c := range s.Checks() {
-			pattern := acl.Pattern{Type: s.Type, Name: c.Name, Kind: acl.Literal}
-			used[acl.Binding{Pattern: pattern, Principal: s.Principal}] = true
-		}
-	}
-	return slices.Collect(maps.Keys(used))
 }
 
 // Successors returns the needs that replace n when its application generates new names, each with the logged name that

@@ -15,12 +15,12 @@ func TestThePrefixOfAGeneratedNameHasNoRandomPart(t *testing.T) {
 		"v2024":                                          "",
 		"billing-v2":                                     fixed,
 	} {
-		got, isGenerated := GeneratedPrefix(name)
+		got, isGenerated := generatedPrefix(name)
 		if !isGenerated {
 			got = fixed
 		}
 		if got != want {
-			t.Errorf("GeneratedPrefix(%q) = %q, want %q", name, got, want)
+			t.Errorf("generatedPrefix(%q) = %q, want %q", name, got, want)
 		}
 	}
 }

@@ -103,8 +103,7 @@ func (s *Suggestion) WholeUsers(setup *aclsource.Setup) (aclfile.KafkaUsers, []a
 	for _, b := range s.ACLs {
 		gains[b.Principal] = true
 		if why := setup.WhyIgnored(b.Principal); why != "" {
-			return aclfile.KafkaUsers{}, nil, fmt.Errorf("%s: correct that first, or give the KafkaUser that the "+
-				"cluster applies", why)
+			return aclfile.KafkaUsers{}, nil, fmt.Errorf("give the KafkaUser as the cluster applies it: %s", why)
 		}
 	}
 	users := setup.KafkaUsers.ByPrincipal()
@@ -325,23 +324,13 @@ func (s *suggester) remarkOnACL(n *Need, p Proposal) {
 // remarkOnNames points out the names that look generated, each with the flag that covers its successors, unless that
 // also covers a name of another principal.
 func (s *suggester) remarkOnNames(existing []acl.Binding) {
-	all := slices.Concat(existing, s.ACLs, s.traffic.usedNames())
-	type grant struct {
-		principal string
-		kind      acl.ResourceType
-		prefix    string
-	}
-	isNarrow := map[grant]bool{}
+	prefixes := NewPrefixes(s.traffic, existing)
 	for _, b := range s.ACLs {
-		prefix, isGenerated := GeneratedPrefix(b.Name)
+		prefix, isGenerated := prefixes.For(b.Principal, b.Type, b.Name)
 		if b.Kind != acl.Literal || !isGenerated {
 			continue
 		}
-		g := grant{b.Principal, b.Type, prefix}
-		if _, isKnown := isNarrow[g]; !isKnown {
-			isNarrow[g] = prefix != "" && !CoversNameOfOthers(all, b.Principal, b.Type, prefix)
-		}
-		if !isNarrow[g] {
+		if prefix == "" {
 			s.Notes.Add(b.Principal, b.Name, "these names look generated; if they change, configure a fixed name or "+
 				"a prefix that no other principal uses")
 			continue
