@@ -58,7 +58,7 @@ A row that cannot be answered is named on standard error, and makes the exit sta
 
 --log explains each distinct denial in an authorizer log under today's ACLs, and prints the command that grants what the client
 needs on that resource. If its ACLs and requests do not show whether it consumes, produces or only describes, there is one command
-for each role. A group whose name looks generated also gets one for its prefix. For a KafkaUser, the output has its file
+for each role. A name that looks generated also gets one for its prefix. For a KafkaUser, the output has its file
 and the entry for its acls instead. Kafka logs denials at its default level. To run a command:
 ` + toolcommand.Variables + `
 
