@@ -42,7 +42,7 @@ func (l *loader) readStrimzi(text []byte) {
 			"the KafkaUsers are in several namespaces, and a User Operator watches only one: %s (the first user is %s). %s", &s.set.namespaces, s.set.firstUser.relativeTo(l.name), adviceSelectCluster)
 	case s.set.firstUnlabelled.line > 0 && len(s.set.clusterLabels.names) > 0:
 		l.warnings = append(l.warnings,
-			fmt.Sprintf("%s: a KafkaUser has no label %s, unlike others: its ACLs are read, but Strimzi ignores it",
+			fmt.Sprintf("%s: a KafkaUser has no label %s, unlike others: its ACLs are read, but Strimzi ignores it unless it gets one",
 				s.set.firstUnlabelled, clusterLabel))
 		s.set.firstUnlabelled = location{}
 	}
@@ -62,8 +62,15 @@ func (s *strimziReader) readResource(n *yaml.Node, depth int) {
 	switch items := fields.values["items"]; {
 	case kind == "KafkaUser":
 		s.readUser(n.Line, fields)
+		isItem := depth > 0
+		s.kafkaUsers.hasList = s.kafkaUsers.hasList || isItem
 	case items != nil && (kind == "" || strings.HasSuffix(kind, "List")):
 		s.rejectUnknownKeys("List", fields, "apiVersion", "kind", "metadata", "items")
+		isEmpty := items.Kind == yaml.SequenceNode && len(items.Content) == 0 // "items:" alone is a file that was cut off
+		mayBeOfUsers := kind == "List" || kind == "KafkaUserList"
+		if isEmpty && mayBeOfUsers {
+			s.kafkaUsers.hasList = true
+		}
 		for _, item := range s.list("items", items) {
 			s.readResource(item, depth+1)
 		}

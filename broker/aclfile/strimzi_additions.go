@@ -49,18 +49,14 @@ func (k *KafkaUsers) Gaining(existing, added []acl.Binding) (KafkaUsers, []acl.B
 	for _, b := range added {
 		gains[kafkaUserName(b.Principal)] = true
 	}
-	var gaining KafkaUsers
-	written, foreign := k.splitForeign()
+	if err := k.checkNotForeign(gains); err != nil {
+		return KafkaUsers{}, nil, err
+	}
+	gaining := KafkaUsers{hasList: k.hasList}
+	written, _ := k.splitForeign()
 	for _, u := range written {
 		if gains[u.name] {
 			gaining.users = append(gaining.users, u)
-		}
-	}
-	for _, u := range foreign {
-		if gains[u.name] {
-			return KafkaUsers{}, nil, fmt.Errorf("%s: the KafkaUser %q may belong to another Kafka cluster, "+
-				"because the input has several clusters or namespaces. %s",
-				u.location, shorten(u.name), adviceSelectCluster)
 		}
 	}
 	isOfOtherUser := func(b acl.Binding) bool { return !gains[kafkaUserName(b.Principal)] }

@@ -2,6 +2,7 @@ package aclfile
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -19,7 +20,12 @@ import (
 type KafkaUsers struct {
 	users          []*kafkaUser
 	otherResources []location // the location of each file's first resource that is not a KafkaUser
+	hasList        bool       // see [KafkaUsers.HasList]
 }
+
+// HasList reports whether the input has a Kubernetes List of KafkaUsers, as kubectl prints it. The list may be empty. It
+// says that the cluster has no further users, which single resources do not.
+func (k *KafkaUsers) HasList() bool { return k != nil && k.hasList }
 
 // location is a line of an input file.
 type location struct {
@@ -35,6 +41,7 @@ func (k *KafkaUsers) Add(other *KafkaUsers) {
 	if other != nil {
 		k.users = append(k.users, other.users...)
 		k.otherResources = append(k.otherResources, other.otherResources...)
+		k.hasList = k.hasList || other.hasList
 	}
 }
 
@@ -111,19 +118,45 @@ func (k *KafkaUsers) principalsWithoutUser(acls []acl.Binding) []string {
 	return slices.DeleteFunc(principals, func(p string) bool { return hasUser[p] })
 }
 
-// warnings returns messages about the data that would be lost by applying a Strimzi export of the ACLs, or by replacing
-// the input files with that export.
-func (k *KafkaUsers) warnings(acls []acl.Binding) (warnings []string) {
-	if withoutUser := k.principalsWithoutUser(acls); len(withoutUser) > 0 {
-		var names nameList
-		for _, principal := range withoutUser {
-			names.add(noLine, principal)
-		}
-		warnings = append(warnings, fmt.Sprintf("the input has no KafkaUser for %s, so only their ACLs are known. Applied to existing users, the output "+
-			"makes Strimzi delete their SCRAM credentials, Secrets, quotas and other ACLs. To keep those, give the output of "+
-			"`kubectl get kafkausers -o yaml` as a further input file. With --bootstrap-server, first export the cluster's ACLs to a "+
-			"file with --to jsonl", &names))
+// ErrUnknownLogin means that a KafkaUser is not written, because the cluster may have one of that name whose login
+// the input lacks.
+var ErrUnknownLogin = errors.New("the input has no KafkaUser")
+
+// checkLogins returns an error if the ACLs need a new KafkaUser that may replace an existing one.
+func (k *KafkaUsers) checkLogins(acls []acl.Binding) error {
+	var principals nameList
+	isNew := map[string]bool{}
+	for _, principal := range k.principalsWithoutUser(acls) {
+		principals.add(noLine, principal)
+		isNew[kafkaUserName(principal)] = true
 	}
+	if err := k.checkNotForeign(isNew); err != nil {
+		return err
+	}
+	if len(isNew) == 0 || k.hasList {
+		return nil
+	}
+	return fmt.Errorf("%w for %s\n"+
+		"If the cluster has one, applying the output would delete its login, Secret and quotas.\n"+
+		"Save the cluster's list, even if it is empty, and give users.yaml as a further input:\n"+
+		"  kubectl get kafkausers -n NAMESPACE -o yaml > users.yaml", ErrUnknownLogin, &principals)
+}
+
+// checkNotForeign returns an error if one of the names is that of a user which an export leaves out.
+func (k *KafkaUsers) checkNotForeign(names map[string]bool) error {
+	_, foreign := k.splitForeign()
+	for _, u := range foreign {
+		if names[u.name] {
+			return fmt.Errorf("%s: the KafkaUser %q may belong to another Kafka cluster, "+
+				"because the input has several clusters or namespaces. %s",
+				u.location, shorten(u.name), adviceSelectCluster)
+		}
+	}
+	return nil
+}
+
+// warnings returns messages about the data that would be lost by replacing the input files with a Strimzi export.
+func (k *KafkaUsers) warnings() (warnings []string) {
 	if _, foreign := k.splitForeign(); len(foreign) > 0 {
 		var names nameList
 		for _, u := range foreign {
@@ -201,7 +234,7 @@ func (m *mapping) without(names ...string) mapping {
 //
 // It returns an error if the option StrimziCluster would merge several clusters or namespaces, if a user's fields
 // cannot be copied, or if two users with the same name differ. It also returns an error if an ACL's principal would
-// need a new KafkaUser whose name is taken.
+// need a new KafkaUser whose name is taken, or may be.
 func (k *KafkaUsers) buildHeaders(
 	acls []acl.Binding, o Options,
 ) (principals []string, headers map[string]string, err error) {
@@ -248,7 +281,7 @@ func (k *KafkaUsers) buildHeaders(
 			)
 		}
 	}
-	return principals, headers, nil
+	return principals, headers, k.checkLogins(acls)
 }
 
 // sameYAML reports whether two texts are valid YAML with equal values, whatever their layout and key order.

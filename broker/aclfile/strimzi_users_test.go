@@ -1,6 +1,7 @@
 package aclfile
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -77,11 +78,47 @@ spec:
 	}
 }
 
-func TestAStrimziExportWarnsOfWhatApplyingItWouldRemove(t *testing.T) {
+const emptyList = "apiVersion: v1\nitems: []\nkind: List\nmetadata:\n  resourceVersion: \"\"\n"
+
+func TestAStrimziExportWarnsOfTheResourcesThatItLeavesOut(t *testing.T) {
 	t.Parallel()
-	_, warnings, err := loadAndExport(t, Options{}, []acl.Binding{readsOrders("User:ben")}, "kind: KafkaTopic\n---\nkind: KafkaUser\nmetadata: {name: ann}\nspec:"+annAuthorization)
-	if err != nil || len(warnings) != 2 || !strings.Contains(warnings[0], `no KafkaUser for "User:ben", so`) || !strings.HasPrefix(warnings[1], "file0:1: resources other") {
-		t.Errorf("Export = %q, %v, want warnings of User:ben and of the topic", warnings, err)
+	_, warnings, err := loadAndExport(t, Options{}, nil, "kind: KafkaTopic\n---\nkind: KafkaUser\nmetadata: {name: ann}\nspec:"+annAuthorization)
+	if err != nil || len(warnings) != 1 || !strings.HasPrefix(warnings[0], "file0:1: resources other") {
+		t.Errorf("Export = %q, %v, want a warning of the topic", warnings, err)
+	}
+}
+
+func TestANewKafkaUserNeedsTheListOfTheCluster(t *testing.T) {
+	t.Parallel()
+	const ann = "{kind: KafkaUser, metadata: {name: ann}}"
+	for input, isList := range map[string]bool{
+		emptyList: true,
+		`{"apiVersion": "v1", "items": [], "kind": "List"}`:                               true,
+		"{kind: KafkaUserList, items: []}":                                                true,
+		"kind: List\nitems:\n- " + ann + "\n":                                             true,
+		`{"kind": "List", "items": [{"kind": "KafkaUser", "metadata": {"name": "ann"}}]}`: true,
+		"":                                  false,
+		ann:                                 false,
+		"kind: List\nitems:\n":              false,
+		"{kind: KafkaTopicList, items: []}": false,
+		"kind: List\nitems:\n- {kind: KafkaTopic}\n": false,
+	} {
+		got, _, err := loadAndExport(t, Options{}, []acl.Binding{readsOrders("User:ben")}, input)
+		if errors.Is(err, ErrUnknownLogin) == isList || (got != "") != isList {
+			t.Errorf("Export beside %q = %v and %q, want a new user = %v", input, err, got, isList)
+		}
+	}
+}
+
+func TestAUserThatIsLeftOutIsNotWrittenWithoutItsLogin(t *testing.T) {
+	t.Parallel()
+	const list = `kind: List
+items:
+- {kind: KafkaUser, metadata: {name: ann, namespace: a}, spec: {authentication: {type: scram-sha-512}}}
+- {kind: KafkaUser, metadata: {name: ben, namespace: b}}
+`
+	if got, _, err := loadAndExport(t, Options{}, []acl.Binding{readsOrders("User:ann")}, list); err == nil || got != "" {
+		t.Errorf("Export = %v and %q, want a refusal", err, got)
 	}
 }
 

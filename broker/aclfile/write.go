@@ -20,6 +20,9 @@ type Options struct {
 	// KafkaUsers holds the users of the input, which are written back with their new ACLs, even if they have none.
 	// Users without ACLs that belong to another cluster or namespace are left out, with a warning. The users keep their
 	// API version and cluster label unless the fields above are set. Formats other than Strimzi ignore this field.
+	//
+	// Any other principal gets a new KafkaUser only if [KafkaUsers.HasList] is true: see [ErrUnknownLogin]. nil stands
+	// for a cluster without users.
 	KafkaUsers *KafkaUsers
 }
 
@@ -54,8 +57,8 @@ func Export(w io.Writer, f Format, acls []acl.Binding, o Options) ([]string, err
 	}
 	switch f {
 	case Strimzi:
-		o.KafkaUsers = cmp.Or(o.KafkaUsers, &KafkaUsers{})
-		return o.KafkaUsers.warnings(acls), writeStrimzi(w, acls, o)
+		o.KafkaUsers = cmp.Or(o.KafkaUsers, &KafkaUsers{hasList: true})
+		return o.KafkaUsers.warnings(), writeStrimzi(w, acls, o)
 	case KSM:
 		return nil, writeKSM(w, acls)
 	case KSMYAML:

@@ -37,7 +37,7 @@ func TestKafkaUsersGetTheChosenAPIVersionAndCluster(t *testing.T) {
 func TestACellThatASpreadsheetWouldRunIsRefused(t *testing.T) {
 	t.Parallel()
 	for name, isRefused := range map[string]bool{
-		"=1+1": true, "+x": true, "-x": true, "@x": true, " =1": true, "a;=1+1": true, "a=b": false, "a-b;c": false,
+		"=1+1": true, "+x": true, "-x": true, "@x": true, "a; =1": true, "a;=1+1": true, "a=b": false, "a-b;c": false,
 	} {
 		acls := []acl.Binding{newBinding(acl.Group, name, acl.Literal, "User:a", "*", acl.Read, acl.Allow)}
 		var out strings.Builder

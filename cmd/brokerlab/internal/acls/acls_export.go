@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 )
 
@@ -47,7 +48,8 @@ Each ACL is written byte for byte, and duplicates become one. If the format cann
 example, Strimzi cannot have User:*, or both User:ann and User:CN=ann.
 
 Strimzi deletes the credentials and quotas that an applied KafkaUser lacks. KafkaUsers of the input keep their
-authentication, quotas, template and metadata. A warning names the principals that have no KafkaUser in the input.
+authentication, quotas, template and metadata. Other principals get a new KafkaUser only if the input has the cluster's
+list, from kubectl get kafkausers -o yaml. An empty list says that the cluster has none.
 --output may name an input, unless that file would lose these fields or other Kubernetes resources. An input
 without ACLs replaces no other file.
 
@@ -55,11 +57,14 @@ Strimzi 1.0 serves only the API version v1, and creates a user only if it has th
 --strimzi-api-version and --strimzi-cluster.
 
 Reading from a cluster needs DESCRIBE on the cluster. Exit status: 0 written, 1 the format cannot express an ACL or the
-file cannot be written, 2 the ACLs cannot be read, none was read and a file was not understood, or --output is refused.`,
+file cannot be written, 2 the ACLs cannot be read, none was read and a file was not understood, the list of KafkaUsers is
+missing, or --output is refused.`,
 		Example: withExampleFiles(`  brokerlab acls export acls.txt --to jsonl
   brokerlab acls export acls.txt --to ksm-csv --output acls.csv
+  echo '{"apiVersion": "v1", "kind": "List", "items": []}' > no-users.json
   grep -v -e 'User:\*' -e auditor acls.txt |
-    brokerlab acls export - --to strimzi --strimzi-api-version v1 --strimzi-cluster main
+    brokerlab acls export - no-users.json --to strimzi \
+      --strimzi-api-version v1 --strimzi-cluster main
   brokerlab acls export --bootstrap-server localhost:9092 --to terraform`),
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
 	}
@@ -181,7 +186,28 @@ func (o *exportOptions) render(
 	case to == aclfile.Strimzi && !users.Covers(acls):
 		warnings = append(warnings, o.strimziWarnings()...)
 	}
-	return text.Bytes(), warnings, err
+	return text.Bytes(), warnings, o.exportError(err)
+}
+
+// exportError gives [aclfile.ErrUnknownLogin] its exit status. Its remedy is a file, which cannot be combined with a cluster.
+func (s *aclSource) exportError(err error) error {
+	if !errors.Is(err, aclfile.ErrUnknownLogin) {
+		return err
+	}
+	if s.Servers != "" {
+		err = fmt.Errorf("%w\nFiles cannot be combined with a cluster. Save its ACLs too, and give both files in its place:\n"+
+			"  brokerlab acls export %s --to jsonl > acls.jsonl", err, s.connectionFlags())
+	}
+	return cli.NotRun(err)
+}
+
+// connectionFlags returns the flags that reach the cluster, for a shell.
+func (s *aclSource) connectionFlags() string {
+	flags := "--bootstrap-server " + textfmt.ShellQuote(s.Servers)
+	if s.Config != "" {
+		flags += " --command-config " + textfmt.ShellQuote(s.Config)
+	}
+	return flags
 }
 
 // replaces reports whether the output is the input of this name.

@@ -157,7 +157,7 @@ func TestADiffHonoursTheKafkaVersion(t *testing.T) {
 
 func TestExportPrintsAdviceForStrimziAndSpreadsheets(t *testing.T) {
 	t.Parallel()
-	export := "export --acls " + writeReadACLs(t, "ALLOW User:ann =1+1 *")
+	export := "export --acls " + writeReadACLs(t, "ALLOW User:ann =1+1 *") + " " + noKafkaUsers(t)
 	expectACLs(t, export+" --to strimzi", 0, "kafka.strimzi.io/v1beta2", "use --strimzi-api-version v1", "--strimzi-cluster NAME")
 	expectACLs(t, export+" --to strimzi --strimzi-api-version v1 --strimzi-cluster main", 0, "kafka.strimzi.io/v1 kind", `strimzi.io/cluster: "main"`, "!use --strimzi-api-version", "!--strimzi-cluster NAME")
 	expectACLs(t, export+" --to strimzi --strimzi-api-version v2", 2, "one of v1, v1beta2")

@@ -13,23 +13,61 @@ import (
 	"github.com/brokerlab/brokerlab/broker/aclfile"
 )
 
-func TestEveryStrimziOutputKeepsCredentialsOrWarns(t *testing.T) {
+// noKafkaUsers returns a file with what kubectl prints for a cluster without KafkaUsers.
+func noKafkaUsers(t *testing.T) string {
+	t.Helper()
+	return fileOfLines(t, "none.yaml", "apiVersion: v1", "items: []", "kind: List", "metadata:", `  resourceVersion: ""`)
+}
+
+func TestNoOutputIsAKafkaUserWithoutItsLogin(t *testing.T) {
 	t.Parallel()
-	const user = `{"kind": "KafkaUser", "metadata": {"name": "ann"}, "spec": {"authentication": {"type": "scram-sha-512"},
-		"authorization": {"type": "simple", "acls": [{"resource": {"type": "topic", "name": "orders"}, "operations": ["Read"]}]}}}`
-	const table = "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host\nUser:ann,Topic,LITERAL,orders,Read,Allow,*\n"
-	for name, text := range map[string]string{"user.yaml": user, "acls.csv": table} {
-		file := filepath.Join(t.TempDir(), name)
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		for _, command := range []string{"export", "fold", "expand"} {
-			code, out, errout := runBrokerlab(t, "acls", command, "--acls", file, "--to", "strimzi")
-			kept, warned := strings.Contains(out, "scram-sha-512"), strings.Contains(errout, "no KafkaUser")
-			if code != 0 || kept != (text == user) || warned == kept {
-				t.Errorf("%s of %s = %d, %s%s", command, name, code, out, errout)
-			}
-		}
+	const user = `{"kind": "KafkaUser", "metadata": {"name": "ann"}, "spec": {"authentication": {"type": "scram-sha-512"}}}`
+	acls := fileOfLines(t, "acls.csv", aclCSVHeader, "User:ann,Topic,LITERAL,orders,Read,Allow,*")
+	ann := fileOfLines(t, "ann.json", user)
+	suggest := "suggest --include-denied --log " + logOfDeniedConsumer(t, "User:ann")
+	for _, command := range []string{"export", "fold", "expand", suggest} {
+		line := command + " --to strimzi " + acls + " "
+		expectACLs(t, line, 2, "kubectl get kafkausers", "!kind: KafkaUser")
+		expectACLs(t, line+fileOfLines(t, "ben.yaml", kafkaUserWith("ben")), 2, "!kind: KafkaUser")
+		expectACLs(t, line+fileOfLines(t, "failed.yaml"), 2, "!kind: KafkaUser")
+		expectACLs(t, line+ann, 0, "scram-sha-512", "orders")
+		expectACLs(t, line+noKafkaUsers(t), 0, "kind: KafkaUser", "orders", "!skipped")
+	}
+	output := filepath.Join(t.TempDir(), "users.yaml")
+	expectACLs(t, "export "+acls+" -o "+output, 2)
+	if _, err := os.Stat(output); err == nil {
+		t.Error("a refused export has written its output")
+	}
+}
+
+func TestTheRefusalForAClusterNamesACommandThatSavesItsACLs(t *testing.T) {
+	t.Parallel()
+	live := " --bootstrap-server " + brokerWithAuthorizer(t, "4.4-IV2")
+	expectACLs(t, "import --yes "+writeReadACLs(t, "ALLOW User:ann orders *")+live, 0)
+	suggest := "suggest --include-denied --log " + logOfDeniedConsumer(t, "User:ann")
+	for _, command := range []string{"export", "fold", "expand", suggest} {
+		refusal := expectACLs(t, command+" --to strimzi"+live, 2, "!kind: KafkaUser")
+		_, step, _ := strings.Cut(refusal.errout, "  brokerlab acls ")
+		step, _, _ = strings.Cut(step, " > ")
+		saved := fileOfLines(t, "acls.jsonl", expectACLs(t, step, 0).out)
+		expectACLs(t, command+" --to strimzi "+saved+" "+noKafkaUsers(t), 0, "kind: KafkaUser", "orders")
+	}
+}
+
+func TestAKafkaUserIsNotCalledIgnoredIfKustomizeMaySetItsLabel(t *testing.T) {
+	t.Parallel()
+	shop := strings.Replace(kafkaUserWith("shop"), ", labels: {strimzi.io/cluster: main}", "", 1)
+	files := []string{"kafka.yaml", strimziCluster, "shop.yaml", shop}
+	const request = " --principal User:CN=shop --operation Read --topic orders"
+	expectACLs(t, "explain "+directoryWith(t, files...)+request, 2, "Strimzi ignores")
+	dir := directoryWith(t, append(files, "kustomization.yaml", "commonLabels: {strimzi.io/cluster: prod}\nresources: [kafka.yaml, shop.yaml]\n")...)
+	got := expectACLs(t, "explain "+dir+request, 2, "!Strimzi ignores")
+	if _, conclusion, _ := strings.Cut(got.errout, "brokerlab: "); !containsWrapped(conclusion, "kustomize build") {
+		t.Errorf("explain ends with %q, want the advice to render", conclusion)
+	}
+	_, out, errs := runBrokerlab(t, "acls", "explain", dir, "--log", logOfDeniedConsumer(t, "User:CN=shop"))
+	if containsWrapped(out+errs, "Strimzi ignores") || containsWrapped(out, "has no effect") {
+		t.Errorf("explain --log calls the user ignored:\n%s%s", out, errs)
 	}
 }
 
@@ -102,7 +140,7 @@ func TestANewKafkaUserKeepsTheACLsOfItsPrincipal(t *testing.T) {
 	t.Parallel()
 	acls := writeACLsWithRead(t, "User:shop,Topic,LITERAL,orders,Read,Allow,*")
 	suggest := "suggest --include-denied " + acls + " --log " + logOfDeniedConsumer(t, "User:shop")
-	checkACLCommand(t, suggest+" --to strimzi", 0, `"orders"`, `"console-consumer-4711"`, "!prices", "no KafkaUser")
+	checkACLCommand(t, suggest+" --to strimzi "+noKafkaUsers(t), 0, `"orders"`, `"console-consumer-4711"`, "!prices")
 	checkACLCommand(t, suggest+" --to jsonl", 0, "!orders", "merge")
 }
 

@@ -21,7 +21,7 @@ func denialLogLine(level, principal, operation, resource, request string) string
 func TestSuggestWritesACleanFileInEveryFormat(t *testing.T) {
 	t.Parallel()
 	for _, format := range aclfile.Formats() {
-		code, out, errs := runBrokerlab(t, "acls", "suggest", "--log", exampleLog, "--to", string(format))
+		code, out, errs := runBrokerlab(t, "acls", "suggest", noKafkaUsers(t), "--log", exampleLog, "--to", string(format))
 		if code != 0 || !strings.Contains(errs, "3 ACLs to add") {
 			t.Fatalf("suggest --to %s: status %d\n%s", format, code, errs)
 		}
@@ -55,7 +55,7 @@ func TestSuggestOmitsOnlyACLsThatTheFormatCannotExpress(t *testing.T) {
 	t.Parallel()
 	produce := lintLogLine("Allowed", "Produce", "WRITE", "Topic:LITERAL:t")
 	log := " --log " + fileOfLines(t, "a.log", produce, strings.Replace(produce, "User:ann", "User:Bob", 1))
-	checkACLCommand(t, "suggest --to strimzi"+log, 1, `name: "ann"`, "1 ACL to add", "--to jsonl can: ALLOW User:Bob")
+	checkACLCommand(t, "suggest --to strimzi "+noKafkaUsers(t)+log, 1, `name: "ann"`, "1 ACL to add", "--to jsonl can: ALLOW User:Bob")
 	checkACLCommand(t, "suggest --to jsonl"+log, 0, "2 ACLs to add")
 }
 

@@ -73,7 +73,7 @@ func (r *reader) loadACLs(in *input, format aclfile.Format) (*aclfile.File, erro
 	if err != nil {
 		return nil, err
 	}
-	if len(users) > 0 {
+	if len(users) > 0 || file.KafkaUsers.HasList() {
 		in.addRole(roleACLs)
 	}
 	r.kubernetes.users = append(r.kubernetes.users, users...)
