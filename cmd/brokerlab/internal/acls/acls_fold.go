@@ -150,7 +150,7 @@ func (o *aclsFoldOptions) run(ctx context.Context, env cli.Env, rewrite func(*ac
 		r.warnings = append(r.warnings, warnings...)
 	}
 	if err != nil {
-		return err
+		return o.exportError(err)
 	}
 	if err := warn(env, r.warnings...); err != nil {
 		return err
