@@ -62,7 +62,7 @@ func BenchmarkInitAndCheck(b *testing.B) {
 			var cpu time.Duration
 			var peak int64
 			for b.Loop() {
-				in, first := initLab(b, "bench", acls, productionProperties)
+				in, first := initLab(b, "bench", acls, productionProperties, "--kafka-version", "4.4")
 				second := mustRun(b, binaryPath(b), "check", in.lab, "--keep", "--details=false", "--require-coverage")
 				labCPU, labPeak := labUsage(b, in.lab)
 				third := mustRun(b, binaryPath(b), "lab", "down", in.lab)

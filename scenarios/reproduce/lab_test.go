@@ -183,7 +183,7 @@ func everyOperation() []acl.Binding {
 
 func exercisesAll(t *testing.T, acls []acl.Binding, properties, target string) {
 	t.Helper()
-	in, _ := initLab(t, "all-"+target, acls, properties)
+	in, _ := initLab(t, "all-"+target, acls, properties, "--kafka-version", "4.4")
 	c := checkLab(t, in.lab, "--target", target, "--require-coverage").Coverage
 	if c.Exercised != len(acls) || c.ACLs != len(acls) {
 		t.Errorf("%s, want all %d: %.5v", c, len(acls), c.NotExercised)

@@ -68,6 +68,7 @@ type gap struct {
 	refused bool   // a reader gave up there, so ACLs are certainly missing
 	// isSelfContained means that the place was read, and uses no other file. Only its effect is not known.
 	isSelfContained bool
+	mayApply        bool // it is self-contained, but the cluster may have its ACLs
 	// isOpaque means that the ACLs are somewhere else, so they may be about any principal.
 	isOpaque bool
 	included string // the file that a script runs there, or ""

@@ -101,7 +101,8 @@ func (r *reader) checkKafkaUsers() {
 			continue
 		}
 		message := fmt.Sprintf("%s: Strimzi ignores the KafkaUser %.100q: %s", user.file.place(user.line), user.name, why)
-		if hasKustomization && !user.paused {
+		isUnknown := hasKustomization && !user.paused
+		if isUnknown {
 			message = fmt.Sprintf("%s: the label strimzi.io/cluster and the namespace of the KafkaUser %.100q are "+
 				"unknown, because Kustomize may set them: give the output of kustomize build instead of the directory",
 				user.file.place(user.line), user.name)
@@ -115,7 +116,7 @@ func (r *reader) checkKafkaUsers() {
 		}
 		if user.hasACLs && !reported[user.file] {
 			reported[user.file] = true
-			r.addGap(user.file, gap{message: message, isSelfContained: true})
+			r.addGap(user.file, gap{message: message, isSelfContained: true, mayApply: isUnknown})
 		}
 	}
 	own := operatorsOf(r.set.StrimziCluster(), operators)

@@ -33,7 +33,7 @@ func MissingACLs(notes []string) string {
 func (r *reader) findMissingACLs() {
 	for _, in := range r.inputs {
 		for _, g := range in.gaps {
-			if !g.isSelfContained {
+			if !g.isSelfContained || g.mayApply {
 				g.file, g.remedy = in.name(), in.remedyFor(g)
 				r.missing = append(r.missing, g)
 			}
