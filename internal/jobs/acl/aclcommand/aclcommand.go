@@ -1,5 +1,6 @@
 // Package aclcommand interprets a kafka-acls.sh command line as Kafka's AclCommand.java does. It is used by brokerlab's
-// own kafka-acls.sh, and for the commands in shell scripts that brokerlab reads. It does no I/O.
+// own kafka-acls.sh, and for the commands in shell scripts that brokerlab reads. It also writes such commands.
+// It does no I/O.
 package aclcommand
 
 import (
@@ -129,7 +130,10 @@ func (o Args) Resources(patternType acl.PatternType) []acl.Pattern {
 	var resources []acl.Pattern
 	add := func(t acl.ResourceType, names []string) {
 		for _, name := range names {
-			p := acl.Pattern{Type: t, Name: strings.TrimSpace(name), Kind: patternType}
+			if t != acl.TransactionalID { // the only name that Kafka's tool does not trim
+				name = strings.TrimSpace(name)
+			}
+			p := acl.Pattern{Type: t, Name: name, Kind: patternType}
 			if !slices.Contains(resources, p) {
 				resources = append(resources, p)
 			}
