@@ -20,6 +20,9 @@ const (
 // Variables belongs once beside the commands that have no [Command.Servers] and no [Command.Config].
 const Variables = "Set BOOTSTRAP to HOST:PORT, and for TLS or SASL set COMMAND_CONFIG to a client.properties file."
 
+// ConfigVariable takes the place of [Variables] where the bootstrap servers are known.
+const ConfigVariable = "For TLS or SASL, set COMMAND_CONFIG to a client.properties file."
+
 // Command is one call of a tool.
 type Command struct {
 	Tool    Tool
