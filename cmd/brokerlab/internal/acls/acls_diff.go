@@ -28,6 +28,7 @@ type aclsDiffOptions struct {
 	assumed     *principal.Rules
 	logs        cli.Logs
 	all         bool
+	script      bool
 	format      cli.Format
 }
 
@@ -64,6 +65,11 @@ decide are counted, not listed. --all and --format json list every change. The l
 Exit status: 0 every decision is the same, 1 some differ or a setting changes who can connect, 2 changed ACLs cannot be read,
 no file has any, or no decision differs but a change was not understood.
 
+--script prints a shell script of kafka-acls.sh commands that turn BEFORE into AFTER. It adds DENY, adds ALLOW, removes ALLOW and
+removes DENY ACLs, in that order, so a decision that both sides share holds throughout, except "at least one topic". It stops at the
+first error. Standard error says whether decisions differ. Exit status with --script: 0 printed, 2 refused, and nothing is printed:
+see docs/reproduce-acls.md.
+
 --connections names the clients of snapshots (connections list --format json) or recordings (connections record) that would lose a
 permission. --log names the requests of an authorizer log at DEBUG that would be denied, and the lost permissions that it did
 not exercise. Restart the applications while the nodes log. Give the input of every broker and
@@ -74,6 +80,7 @@ controller: with --bootstrap-server, a missing one makes a pass inconclusive.
 Exit status with --connections or --log: 0 no client is affected, 1 some are, 2 inconclusive; the output says why.`,
 		Example: withExampleFiles(`  brokerlab acls fold acls.txt > folded.txt
   brokerlab acls diff acls.txt folded.txt --kafka-version 4.4
+  brokerlab acls diff acls.txt folded.txt --kafka-version 4.4 --script > migrate.sh
   brokerlab acls diff --upgrade acls.txt || true
   brokerlab acls diff acls.txt --properties server.properties \
     --new-set allow.everyone.if.no.acl.found=true --format markdown || true
@@ -100,6 +107,10 @@ Exit status with --connections or --log: 0 no client is affected, 1 some are, 2 
 	f.StringVar(&o.next.KafkaVersion, "new-kafka-version", "", "the Apache Kafka `VERSION` after the change")
 	f.BoolVar(&o.all, "all", false, "list each change instead of groups; with --connections or --log, every client and request")
 	cli.AddFormatWithMarkdown(c, &o.format)
+	f.BoolVar(&o.script, "script", false, "print a kafka-acls.sh script that turns BEFORE into AFTER, instead of the changes")
+	for _, other := range []string{"upgrade", "connections", "log", "all", "format"} {
+		c.MarkFlagsMutuallyExclusive("script", other)
+	}
 	return c
 }
 
@@ -117,12 +128,19 @@ func (o *aclsDiffOptions) run(ctx context.Context, env cli.Env, args []string) e
 	case len(o.logs) > 0:
 		return o.runLog(ctx, env, args)
 	}
-	report, err := o.compare(ctx, env, args)
+	sides, err := o.loadSides(ctx, env, args)
+	if err != nil {
+		return err
+	}
+	report, err := o.compare(env, sides)
 	if errors.Is(err, audit.ErrTooMany) {
 		return fmt.Errorf("%w: compare a part of the ACLs at a time", err)
 	}
 	if err != nil {
 		return err
+	}
+	if o.script {
+		return o.printScript(env, sides, report)
 	}
 	report.all = o.all
 	switch o.format {
@@ -174,11 +192,7 @@ func (o *aclsDiffOptions) loadSides(ctx context.Context, env cli.Env, args []str
 	return aclimpact.Upgrade(s), nil
 }
 
-func (o *aclsDiffOptions) compare(ctx context.Context, env cli.Env, args []string) (*diffReport, error) {
-	s, err := o.loadSides(ctx, env, args)
-	if err != nil {
-		return nil, err
-	}
+func (o *aclsDiffOptions) compare(env cli.Env, s aclimpact.Sides) (_ *diffReport, err error) {
 	r := &diffReport{same: "Every decision is the same.", settings: s.Settings(), unchecked: s.After.Unchecked(), kept: s.Kept, open: s.Open()}
 	files := strings.NewReplacer("\nread", "; read", "\npartly", "; partly", "\nskipped", "; skipped").Replace(s.After.Summary())
 	r.inputs = append([]string{strings.Join(strings.Fields(files), " ")}, s.After.Warnings...)
