@@ -80,7 +80,7 @@ func flagGroups() map[string][]flagGroup {
 			{"Client", "connections log assume-principals"},
 			aclInput,
 			settings,
-			{"Output", "format all"},
+			{"Output", "format all script"},
 		},
 		"acls expand": {aclInput, settings, {"Output", "to format limit"}},
 		"acls explain": {

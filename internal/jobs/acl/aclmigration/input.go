@@ -13,17 +13,17 @@ import (
 func checkInput(c Comparison) error {
 	ranges := c.AddedRanges()
 	for _, side := range []*aclsource.Setup{c.Before, c.After} {
+		if err := side.CheckWhole(); err != nil {
+			return err
+		}
 		unknown := slices.Concat(side.Unchecked(), side.Uncertain)
 		version := side.Version
 		switch {
 		case len(unknown) > 0:
 			return fmt.Errorf("%s\nThe ACLs are not certain: correct that file, or give a listing of all ACLs in its place",
 				textfmt.Printable(unknown[0]))
-		case aclsource.CustomAuthorizer(side.Config):
-			return fmt.Errorf("%.100q is not Kafka's authorizer, and may decide differently. If it decides alike, add "+
-				"--set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", side.Config.Authorizer)
 		case !version.Known && (len(ranges) > 0 || c.DependsOnVersion):
-			return errors.New("CIDR hosts match nobody before Kafka 4.4: give the cluster's version with --kafka-version")
+			return aclsource.ErrVersion
 		case version.Mixed && c.HasCIDR():
 			return errors.New("CIDR hosts match nobody on the brokers before Kafka 4.4: finish the upgrade first")
 		case version.CIDRWarning(ranges) != "":
