@@ -42,8 +42,8 @@ type addressPlan struct {
 // network namespace. With more ranges, they all share one subnet.
 const maxOwnSubnets = 100
 
-// planAddresses divides the IPv4 and IPv6 addresses into classes by the ACL hosts' ranges, and plans the lab's
-// networks. It adds a class for the [neighbour] of each range, so that a request can come from just outside that range.
+// planAddresses divides the IPv4 and IPv6 addresses into classes by the ACL hosts' ranges, and plans a network for each
+// range. [addressPlan.complete] adds the rest, once the requests are known.
 func planAddresses(hosts []string) *addressPlan {
 	var ranges []netip.Prefix
 	for _, host := range hosts {
@@ -52,13 +52,8 @@ func planAddresses(hosts []string) *addressPlan {
 		}
 	}
 	plan := &addressPlan{examples: map[netip.Prefix]netip.Addr{}, oneSubnet: len(ranges) > maxOwnSubnets}
-	for _, p := range ranges { // visits only the ACLs' ranges, not the neighbours that the loop appends
-		if p.Bits() > 0 {
-			ranges = append(ranges, neighbour(p))
-		}
-	}
-	for _, whole := range []string{"0.0.0.0/0", "::/0"} {
-		root := &rangeTree{prefix: netip.MustParsePrefix(whole)}
+	for _, family := range families() {
+		root := &rangeTree{prefix: family}
 		root.build(ranges)
 		plan.planFamily(root)
 	}
@@ -69,19 +64,6 @@ func planAddresses(hosts []string) *addressPlan {
 		plan.examples[netip.Prefix{}] = a // the zero prefix stands for the host *
 	}
 	return plan
-}
-
-// neighbour returns an address just outside p, as a single-address prefix. It flips the last bit of p's network part,
-// so every wider range that contains p also contains that address. p must have a length of at least one bit.
-func neighbour(p netip.Prefix) netip.Prefix {
-	bytes := p.Addr().AsSlice()
-	lastBit := p.Bits() - 1 // counted from the most significant bit
-	bytes[lastBit/8] ^= 0x80 >> (lastBit % 8)
-	a, _ := netip.AddrFromSlice(bytes)
-	if !p.IsSingleIP() {
-		a = a.Next() // skip the network address of the adjacent range
-	}
-	return netip.PrefixFrom(a, a.BitLen())
 }
 
 // classesWithin returns the classes whose example is in a CIDR range. The zero prefix stands for the host *, and
@@ -120,34 +102,11 @@ func (plan *addressPlan) addressInside(p netip.Prefix) netip.Addr {
 	return netip.Addr{}
 }
 
-// addressOutside returns a client address that is not in the range p. It prefers the range's [neighbour], and then the
-// example of the narrowest range around p. It returns the zero address if it finds none.
-func (plan *addressPlan) addressOutside(p netip.Prefix) netip.Addr {
-	if p.Bits() > 0 {
-		if a, ok := plan.examples[neighbour(p)]; ok {
-			return a
-		}
-	}
-	for bits := p.Bits() - 1; bits >= 0; bits-- {
-		if a, ok := plan.examples[netip.PrefixFrom(p.Addr(), bits).Masked()]; ok {
-			return a
-		}
-	}
-	// The classes are sorted, so if any example is outside p, the first or the last example is.
-	for _, c := range []addressClass{plan.classes[0], plan.classes[len(plan.classes)-1]} {
-		if !p.Contains(c.example) {
-			return c.example
-		}
-	}
-	return netip.Addr{}
-}
-
-// subnets returns the client networks as subnets of the lab: one for each network, or a single one for all if oneSubnet
-// is set.
+// subnets returns the client networks as subnets of the lab. Consecutive networks with the same name share a subnet.
 func (plan *addressPlan) subnets() []topology.Subnet {
 	var subnets []topology.Subnet
 	for _, p := range plan.networks {
-		if len(subnets) == 0 || !plan.oneSubnet {
+		if len(subnets) == 0 || subnets[len(subnets)-1].Name != p.name {
 			subnets = append(subnets, topology.Subnet{Name: p.name})
 		}
 		last := &subnets[len(subnets)-1]
@@ -197,9 +156,7 @@ func (t *rangeTree) build(ranges []netip.Prefix) {
 			sameFamily = append(sameFamily, p.Masked())
 		}
 	}
-	slices.SortFunc(sameFamily, func(a, b netip.Prefix) int {
-		return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
-	})
+	slices.SortFunc(sameFamily, compareRanges)
 	stack := []*rangeTree{t} // the path from the root to the range that was added last
 	for _, p := range slices.Compact(sameFamily) {
 		for !stack[len(stack)-1].prefix.Contains(p.Addr()) {
@@ -210,6 +167,11 @@ func (t *rangeTree) build(ranges []netip.Prefix) {
 		parent.children = append(parent.children, child)
 		stack = append(stack, child)
 	}
+}
+
+// compareRanges orders ranges by their first address, and a range before those that are nested in it.
+func compareRanges(a, b netip.Prefix) int {
+	return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
 }
 
 // reservedRanges returns the ranges in which a lab's clients cannot have addresses, such as loopback, link-local and
@@ -240,14 +202,14 @@ func preferredAddresses(v6 bool) (clientCandidates, brokerCandidates []string) {
 	}, []string{"198.18.0.1", "198.19.255.1", "192.0.2.254", "100.127.255.1", "10.255.255.254"}
 }
 
-// planFamily finds the classes, the client networks and the broker's address for one address family.
+// planFamily finds the classes and their client networks for one address family.
 func (plan *addressPlan) planFamily(root *rangeTree) {
 	v6 := root.prefix.Addr().Is6()
 	if !plan.oneSubnet {
 		plan.addNetworks(root, singleAddressBlocks(root))
 	}
 	plan.addClasses(root)
-	clientCandidates, brokerCandidates := preferredAddresses(v6)
+	clientCandidates, _ := preferredAddresses(v6)
 	// Add a class for the addresses that are in no ACL's range.
 	unavailable := append(plan.prefixes(), reservedRanges(v6)...)
 	if a, ok := pickAddress(root, clientCandidates, unavailable); ok {
@@ -257,18 +219,38 @@ func (plan *addressPlan) planFamily(root *rangeTree) {
 		}
 	}
 	slices.SortFunc(plan.classes, func(a, b addressClass) int { return compareExample(a, b.example) })
-	// Give the broker an address that no client can have.
-	taken := append(plan.prefixes(), reservedRanges(v6)...)
+}
+
+// complete gives the broker an address of each family that no client has, and adds networks for the client addresses
+// that are in none yet. Those share one subnet: "nearby", or "clients" if oneSubnet is set.
+func (plan *addressPlan) complete(rows []Row) {
+	var clients []netip.Prefix
 	for _, c := range plan.classes {
-		taken = append(taken, netip.PrefixFrom(c.example, c.example.BitLen()))
+		clients = append(clients, hostPrefix(c.example))
 	}
-	if a, ok := pickAddress(&rangeTree{prefix: root.prefix}, brokerCandidates, taken); ok {
-		plan.brokerAddresses = append(plan.brokerAddresses, a)
-	} else {
-		plan.notes = append(plan.notes, fmt.Sprintf("the ranges leave no %s address for a broker", familyName(v6)))
+	for i := range rows {
+		clients = append(clients, hostPrefix(rows[i].From))
 	}
-	if plan.oneSubnet {
-		plan.addCoveringNetworks(root.prefix, append(plan.prefixes(), reservedRanges(v6)...))
+	slices.SortFunc(clients, compareRanges)
+	clients = slices.Compact(clients)
+	for _, family := range families() {
+		v6 := family.Addr().Is6()
+		_, brokerCandidates := preferredAddresses(v6)
+		taken := slices.Concat(plan.prefixes(), reservedRanges(v6), clients)
+		if a, ok := pickAddress(&rangeTree{prefix: family}, brokerCandidates, taken); ok {
+			plan.brokerAddresses = append(plan.brokerAddresses, a)
+		} else {
+			plan.notes = append(plan.notes, fmt.Sprintf("the ranges leave no %s address for a broker", familyName(v6)))
+		}
+		if plan.oneSubnet {
+			plan.addCoveringNetworks(family, newAddressSet(clients), append(plan.prefixes(), reservedRanges(v6)...))
+		}
+	}
+	covered := newAddressSet(plan.prefixes())
+	for _, client := range clients {
+		if _, ok := covered.search(client.Addr()); !ok {
+			plan.networks = append(plan.networks, clientNetwork{"nearby", client})
+		}
 	}
 }
 
@@ -291,16 +273,16 @@ func (plan *addressPlan) addElsewhereNetwork(root *rangeTree, a netip.Addr) {
 	plan.networks = append(plan.networks, clientNetwork{name, p})
 }
 
-// addCoveringNetworks adds networks that cover the example addresses within p. It halves p recursively, until each part
-// that contains an example overlaps none of the prefixes to avoid.
-func (plan *addressPlan) addCoveringNetworks(p netip.Prefix, avoid []netip.Prefix) {
+// addCoveringNetworks adds networks that cover the client addresses within p. It halves p recursively, until each part
+// that contains a client overlaps none of the prefixes to avoid.
+func (plan *addressPlan) addCoveringNetworks(p netip.Prefix, clients addressSet, avoid []netip.Prefix) {
 	switch {
-	case len(plan.classesWithin(p)) == 0: // no example to cover
+	case !p.Contains(clients.nextInside(p.Addr(), upward)): // no client to cover
 	case !overlapsAny(p, avoid):
 		plan.networks = append(plan.networks, clientNetwork{"clients", p})
 	case !p.IsSingleIP():
-		plan.addCoveringNetworks(netip.PrefixFrom(p.Addr(), p.Bits()+1), avoid)
-		plan.addCoveringNetworks(netip.PrefixFrom(cidr.Last(p), p.Bits()+1).Masked(), avoid)
+		plan.addCoveringNetworks(netip.PrefixFrom(p.Addr(), p.Bits()+1), clients, avoid)
+		plan.addCoveringNetworks(netip.PrefixFrom(cidr.Last(p), p.Bits()+1).Masked(), clients, avoid)
 	}
 }
 

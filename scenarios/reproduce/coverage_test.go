@@ -224,7 +224,7 @@ func TestAssumptionsAreNoted(t *testing.T) {
 		"listeners=SSL://:1":                                            "ACLs that the source ignores",
 		"listeners=SSL://:1\nauthorizer.class.nam=x":                    "ACLs that the source ignores",
 		"node.id=1":          "Assumed: SASL_SSL with passwords; Kafka's StandardAuthorizer; no super users; allow.everyone.if.no.acl.found=false",
-		productionProperties: "Kafka 4.4 (assumed): ACLs with CIDR hosts (1) match the addresses in their ranges. Before 4.4 they match no client, which reverses 2",
+		productionProperties: "Kafka 4.4 (assumed): ACLs with CIDR hosts (1) match the addresses in their ranges. Before 4.4 they match no client, which reverses 4",
 		productionProperties + "inter.broker.protocol.version=3.7": "Kafka 3.7 (from inter.broker.protocol.version): ACLs with CIDR hosts (1) have no effect",
 	} {
 		setup, _ := planAndOpen(t, properties, ranged)

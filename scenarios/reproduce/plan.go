@@ -162,6 +162,7 @@ func planWithClients(
 	s.Gaps = gaps
 	s.Users = labUsers(slices.Concat(senders, clients))
 	s.Node = nodeName(finder)
+	finder.addresses.complete(rows)
 	s.Addresses = finder.addresses.brokerAddresses
 	s.Subnets = finder.addresses.subnets()
 	s.Notes = append(s.Notes, finder.addresses.notes...)

@@ -91,6 +91,7 @@ func TestEveryClassOfAddressesHasAnExampleInASubnet(t *testing.T) {
 		{"bad/path", "example.com", "10.0.0.1-10.0.0.9", "::ffff:10.0.0.5"},
 	} {
 		plan := planAddresses(hosts)
+		plan.complete(nil)
 		for i, a := range plan.networks {
 			for _, b := range plan.networks[:i] {
 				if a.prefix.Overlaps(b.prefix) {

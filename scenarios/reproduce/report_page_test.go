@@ -84,9 +84,10 @@ func TestThePageOfACheckOpensWithItsFailuresAndShowsWhatWasNotChecked(t *testing
 			t.Errorf("the page begins with\n%s\nwant %q", top, want)
 		}
 	}
-	const unchecked = "grey – no request: DESCRIBE" // the second row is a name near orders
+	const unchecked = "grey – no request: DESCRIBE"                     // the second row is a name near orders
+	otherAddresses := strings.Repeat("\ngreen ✓ allowed: READ (#1)", 2) // the cell has three addresses of the range
 	for filters, want := range map[string]string{
-		`{result: "0", operation: "READ"}`:                                                    "red ✗ expected deny, seen allow: READ (#1)",
+		`{result: "0", operation: "READ"}`:                                                    "red ✗ expected deny, seen allow: READ (#1)" + otherAddresses,
 		`{principal: "bob", resource: "orders", operation: "READ", result: "2"}`:              "amber ? not checked: READ (#2)",
 		`{principal: "ann", network: "10.1.2.3", operation: "DELETE", result: "3"}`:           "",
 		`{principal: "ann", network: "10.1.2.3", resource: "orders", operation: "DESCRIBE"}`:  "green ✓ allowed: DESCRIBE (#1)\n" + unchecked,

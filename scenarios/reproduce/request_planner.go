@@ -17,7 +17,7 @@ type requestPlanner struct {
 	*requestFinder
 
 	planned map[rowKey]uint32 // the operations of each row; bit n is the operation with code n
-	allows  map[allowKey][]acl.Binding
+	allows  allowIndex
 }
 
 // rowKey identifies a [Row]: a client, its address and a resource.
@@ -34,18 +34,40 @@ type allowKey struct {
 	principal    string
 }
 
-// planRequests plans the requests for all ACLs. It also returns a gap for each ACL that no request exercises.
-func planRequests(f *requestFinder) (*requestPlanner, []Gap) {
-	p := &requestPlanner{requestFinder: f, planned: map[rowKey]uint32{}, allows: map[allowKey][]acl.Binding{}}
-	// Index the ALLOW ACLs for addConflict, which needs them sorted by resource name.
-	byName := func(a, b acl.Binding) int { return cmp.Compare(a.Name, b.Name) }
-	for _, b := range slices.SortedStableFunc(slices.Values(f.acls), byName) {
+// allowIndex holds ALLOW ACLs, sorted by resource name.
+type allowIndex map[allowKey][]acl.Binding
+
+func newAllowIndex(acls []acl.Binding) allowIndex {
+	index := allowIndex{}
+	for _, b := range acls {
 		if b.Permission == acl.Allow {
 			for _, key := range []allowKey{{b.Type, b.Principal}, {b.Type, ""}} {
-				p.allows[key] = append(p.allows[key], b)
+				index[key] = append(index[key], b)
 			}
 		}
 	}
+	for _, allows := range index {
+		slices.SortStableFunc(allows, func(a, b acl.Binding) int { return cmp.Compare(a.Name, b.Name) })
+	}
+	return index
+}
+
+// overlapping returns ALLOW ACLs that may share a principal and a resource with a DENY; see [overlappingACLs].
+func (index allowIndex) overlapping(deny acl.Binding) []acl.Binding {
+	keys := []allowKey{{deny.Type, deny.Principal}, {deny.Type, acl.Everybody}}
+	if deny.Principal == acl.Everybody {
+		keys = []allowKey{{deny.Type, ""}}
+	}
+	var allows []acl.Binding
+	for _, key := range keys {
+		allows = append(allows, overlappingACLs(index[key], deny.Pattern)...)
+	}
+	return allows
+}
+
+// planRequests plans the requests for all ACLs. It also returns a gap for each ACL that no request exercises.
+func planRequests(f *requestFinder) (*requestPlanner, []Gap) {
+	p := &requestPlanner{requestFinder: f, planned: map[rowKey]uint32{}, allows: newAllowIndex(f.acls)}
 	var gaps []Gap
 	for i, b := range f.acls {
 		r, gap := f.findRequest(b)
@@ -63,6 +85,7 @@ func planRequests(f *requestFinder) (*requestPlanner, []Gap) {
 		gaps = append(gaps, explainOmittedACL(b))
 		p.addIntended(b)
 	}
+	findBoundaryRequests(f, p.add)
 	p.addBaseline()
 	return p, gaps
 }
@@ -75,8 +98,8 @@ func (p *requestPlanner) add(r request) {
 }
 
 // addMatchesAndMisses takes a request (match) that exercises the ACL b, and plans that request once for every operation
-// that b matches. It also plans near misses: requests that differ from match only in the operation, the address, the
-// resource name or the principal.
+// that b matches. It also plans near misses: requests that differ from match only in the operation, the resource name
+// or the principal. The [boundaryFinder] varies the address.
 func (p *requestPlanner) addMatchesAndMisses(b acl.Binding, match request) {
 	observable := observableOperations(b.Type)
 	ops := matchedOperations(b, observable)
@@ -87,11 +110,6 @@ func (p *requestPlanner) addMatchesAndMisses(b acl.Binding, match request) {
 	for _, op := range ops {
 		r := match
 		r.Operation = op
-		p.add(r)
-	}
-	if prefix, _ := hostRange(b.Host); prefix.IsValid() {
-		r := match
-		r.Client = p.addresses.addressOutside(prefix)
 		p.add(r)
 	}
 	r := match
@@ -126,16 +144,10 @@ func (p *requestPlanner) addIntended(b acl.Binding) {
 // addConflict plans a request that both the DENY ACL and an ALLOW ACL match, if it finds such a request. That request
 // proves the DENY, because the broker would allow the request if the DENY were missing.
 func (p *requestPlanner) addConflict(deny acl.Binding) {
-	keys := []allowKey{{deny.Type, deny.Principal}, {deny.Type, acl.Everybody}}
-	if deny.Principal == acl.Everybody {
-		keys = []allowKey{{deny.Type, ""}}
-	}
-	for _, key := range keys {
-		for _, allow := range overlappingACLs(p.allows[key], deny.Pattern) {
-			if r, ok := p.intersect(deny, allow); ok {
-				p.add(r)
-				return
-			}
+	for _, allow := range p.allows.overlapping(deny) {
+		if r, ok := p.intersect(deny, allow); ok {
+			p.add(r)
+			return
 		}
 	}
 }
@@ -166,20 +178,26 @@ func overlappingACLs(sorted []acl.Binding, p acl.Pattern) []acl.Binding {
 	return found
 }
 
-// intersect returns a request that both ACLs match, and reports whether it found such a request. It uses the narrower
-// principal, host and pattern.
-func (p *requestPlanner) intersect(deny, allow acl.Binding) (request, bool) {
-	intersection := deny
+// sharedScope returns the DENY with the narrower principal and the narrower pattern of the two ACLs.
+func sharedScope(deny, allow acl.Binding) acl.Binding {
+	shared := deny
 	if deny.Principal == acl.Everybody {
-		intersection.Principal = allow.Principal
-	}
-	denyRange, _ := hostRange(deny.Host)
-	if allowRange, _ := hostRange(allow.Host); allowRange.Bits() > denyRange.Bits() {
-		intersection.Host = allow.Host
+		shared.Principal = allow.Principal
 	}
 	deniesManyNames := deny.Kind == acl.Prefixed || deny.Name == acl.AnyName
 	if allow.Name != acl.AnyName && deny.Covers(allow.Name) && deniesManyNames {
-		intersection.Pattern = allow.Pattern
+		shared.Pattern = allow.Pattern
+	}
+	return shared
+}
+
+// intersect returns a request that both ACLs match, and reports whether it found such a request. It uses the narrower
+// principal, host and pattern.
+func (p *requestPlanner) intersect(deny, allow acl.Binding) (request, bool) {
+	intersection := sharedScope(deny, allow)
+	denyRange, _ := hostRange(deny.Host)
+	if allowRange, _ := hostRange(allow.Host); allowRange.Bits() > denyRange.Bits() {
+		intersection.Host = allow.Host
 	}
 	ops := matchedOperations(deny, matchedOperations(allow, observableOperations(deny.Type)))
 	if len(ops) == 0 {
