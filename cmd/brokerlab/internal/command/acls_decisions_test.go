@@ -78,7 +78,7 @@ func TestAMatrixListsTheGrantsAndOneLineForTheRest(t *testing.T) {
 	expectACLs(t, matrix+" --principal User:mirror", 0, "on TOPIC * READ, DESCRIBE", "on TOPIC t7 DESCRIBE", "most specific", "!t8")
 	expectACLs(t, matrix+" --principal User:x --topic t1", 0, "User:x may do nothing on TOPIC t1.")
 	expectACLs(t, matrix+" --principal User:x --super-users User:x", 0, "User:x is a super user", "!denied", "!nothing")
-	if n := strings.Count(expectACLs(t, matrix+" --html", 2).out, "<tr data-name="); n != 208 {
+	if n := strings.Count(expectACLs(t, matrix+" --html", 0).out, "<tr data-name="); n != 208 {
 		t.Errorf("the page has %d rows, want one for each of 202 ACLs and 6 for anybody else", n)
 	}
 	var rows []struct{ Allowed []string }
@@ -128,7 +128,7 @@ func TestAMatrixHonoursTheKafkaVersion(t *testing.T) {
 	t.Parallel()
 	matrix := "matrix --allow-everyone --topic t --acls " + writeReadACLs(t, "ALLOW User:a t 10.0.0.0/8", "ALLOW User:b t 10.0.0.1")
 	expectACLs(t, matrix, 2, "from 10.0.0.0/8 before Kafka 4.4: nothing User:b", "--kafka-version")
-	expectACLs(t, matrix+" --html", 0, "DESCRIBE (#1)</i><small>allowed before Kafka 4.4: nothing", "DESCRIBE (#2)</i></button>", "Kafka 4.4 is assumed")
+	expectACLs(t, matrix+" --html", 2, "DESCRIBE (#1)</i><small>allowed before Kafka 4.4: nothing", "DESCRIBE (#2)</i></button>", "Kafka 4.4 is assumed")
 	expectACLs(t, matrix+" --format json", 2, `"known": false`, `"before44": [ { "from": [ "10.0.0.0/8" ], "allowed": [] } ]`)
 	expectACLs(t, matrix+" --principal User:b", 0, "!4.4")
 	expectACLs(t, matrix+" --kafka-version 4.4", 0, "from 10.0.0.0/8", "Kafka 4.4 (from --kafka-version)", "!before")

@@ -53,7 +53,7 @@ func TestAnIncludedFileStopsEveryCommandUntilItIsExcluded(t *testing.T) {
 		dir := directoryWith(t, "grant.sh", grantToBob+include+"\n", "deny.inc", strings.Replace(grantToBob, "--allow", "--deny", 1))
 		for _, path := range []string{dir, filepath.Join(dir, "grant.sh")} {
 			for _, line := range everyCommandFor(t, path) {
-				expectStatus(t, line, 2, "--exclude deny.inc")
+				expectStatus(t, line, 2, "--exclude", "deny.inc")
 				expectStatus(t, line+" --exclude deny.inc", 0)
 			}
 		}

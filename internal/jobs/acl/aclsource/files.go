@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -142,6 +143,8 @@ func (r *reader) parse(in *input) {
 	}
 }
 
+var principalOption = regexp.MustCompile(`--(allow|deny)-principal`)
+
 func (r *reader) parseACLs(in *input) error {
 	file, err := r.loadACLs(in, r.format)
 	if err == nil {
@@ -149,7 +152,7 @@ func (r *reader) parseACLs(in *input) error {
 		r.storeEntries(in, file)
 		return nil
 	}
-	hasCommands := bytes.Contains(in.text, []byte("--allow-principal")) && !bytes.Contains(in.text, []byte("ACLs for resource `"))
+	hasCommands := principalOption.Match(in.text) && !bytes.Contains(in.text, []byte("ACLs for resource `"))
 	if hasCommands && r.format == "" {
 		return fmt.Errorf("%s has kafka-acls commands, but is not a shell script: copy them into a file NAME.sh, or use --from %s", in.name(), ScriptFormat)
 	}

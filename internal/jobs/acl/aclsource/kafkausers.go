@@ -67,12 +67,13 @@ func userOperatorOf(res resource) userOperator {
 	return o
 }
 
-// userOperators returns those of the files, or only that of the Kafka resource which --properties names.
+// userOperators returns those of the files, or only that of the Kafka resource which --properties or a config-file names.
 func (r *reader) userOperators() (operators []userOperator) {
 	for _, res := range r.kubernetes.clusters {
 		operators = append(operators, userOperatorOf(res))
 	}
-	if r.options.Properties == "" || r.Config == nil || r.Config.Release.Resource == "" {
+	hasGivenSettings := r.options.Properties != "" || r.options.IgnoreSettings
+	if !hasGivenSettings || r.Config == nil || r.Config.Release.Resource == "" {
 		return operators
 	}
 	given := r.Config.Release
