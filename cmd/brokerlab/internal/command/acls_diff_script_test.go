@@ -67,6 +67,7 @@ func TestAScriptIsRefusedWithoutOutputIfItCouldDoHarm(t *testing.T) {
 		"a paused KafkaUser":      {paused, hosts, closedOn44, "not certain"},
 		"an old metadata.version": {oldMetadata, ranges, closedOn44, "4.4-IV1"},
 		"no new ACLs":             {hosts, csvOfACLs(t), closedOn44, "AFTER"},
+		"a denied DESCRIBE":       {with(admin), with(admin, "User:*,Cluster,LITERAL,kafka-cluster,Describe,Deny,*"), closedOn44, "DESCRIBE"},
 		"an inexpressible add":    {hosts, with("User:ann,Cluster,LITERAL,kafka-cluster,Delete,Allow,*"), closedOn44, "DELETE"},
 		"an inexpressible remove": {with("User:ann,Group,LITERAL,g,Write,Allow,*"), hosts, closedOn44, "WRITE"},
 		"a first ACL":             {hosts, with(other), " --allow-everyone", "TOPIC other"},
@@ -144,6 +145,17 @@ func TestAScriptKeepsItsOrderAndRunsNothingAfterAFault(t *testing.T) {
 		calls := slices.DeleteFunc(strings.Split(out, "\n"), func(line string) bool { return !strings.HasPrefix(line, "--") })
 		if !slices.Equal(calls, all[:c.calls]) || (err == nil) != (c.calls == len(all)) {
 			t.Errorf("%s: the script = %v, with\n%s\nwant the calls %q", name, err, out, all[:c.calls])
+		}
+	}
+}
+
+func TestAScriptForOneClusterRefusesAnother(t *testing.T) {
+	t.Parallel()
+	server := brokerWithAuthorizer(t, "4.4-IV2")
+	script := expectACLs(t, "diff --script --bootstrap-server "+server+" "+csvOfACLs(t, hostRow)+closedOn44, 0).out
+	for variable, runs := range map[string]bool{"OTHER=1": true, "BOOTSTRAP=" + server: true, "BOOTSTRAP=staging:9092": false} {
+		if out, err := runMigration(t, script, `echo called "$2"`, variable); strings.Contains(out, "called "+server) != runs || (err == nil) != runs {
+			t.Errorf("with %s: %v, %s, want a run: %t", variable, err, out, runs)
 		}
 	}
 }

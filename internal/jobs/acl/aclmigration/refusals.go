@@ -100,7 +100,11 @@ func checkLockout(changes []audit.Change) error {
 		if who == audit.SomebodyElse {
 			who = acl.Everybody
 		}
-		for _, op := range []acl.Operation{acl.Alter, acl.ClusterAction} {
+		needed := []acl.Operation{acl.Alter, acl.ClusterAction}
+		if by := change.After.Deciding; by != nil && by.Permission == acl.Deny { // only a DENY takes it from somebody with ALTER
+			needed = append(needed, acl.Describe)
+		}
+		for _, op := range needed {
 			if change.Resource.Type == acl.Cluster && slices.Contains(change.Denied, op) {
 				losses = append(losses, fmt.Sprintf("%s loses %s on the cluster, such as from %s", who, op, change.Witness))
 			}

@@ -18,6 +18,14 @@ if [ "$(locale charmap)" != UTF-8 ]; then
 fi
 `
 
+// onlyForCluster keeps a rehearsal with another BOOTSTRAP from changing the cluster whose servers fill it in.
+const onlyForCluster = `cluster=%s
+if [ "${BOOTSTRAP:=$cluster}" != "$cluster" ]; then
+  echo "This script is for the ACLs of $cluster: unset BOOTSTRAP, or write one for $BOOTSTRAP." >&2
+  exit 1
+fi
+`
+
 // Summary says what the script does, and whether that changes decisions.
 func (m *Migration) Summary() string {
 	commands := 0
@@ -52,7 +60,7 @@ func (m *Migration) Script(servers string) string {
 	if servers == "" {
 		script += comment(toolcommand.Variables)
 	} else {
-		script += comment(toolcommand.ConfigVariable) + "BOOTSTRAP=" + textfmt.ShellQuote(servers) + "\n"
+		script += comment(toolcommand.ConfigVariable) + fmt.Sprintf(onlyForCluster, textfmt.ShellQuote(servers))
 	}
 	script += "set -eu\n"
 	if strings.ContainsFunc(commands.String(), func(r rune) bool { return r > unicode.MaxASCII }) {
