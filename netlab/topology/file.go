@@ -39,7 +39,7 @@ type File struct {
 	// read with the settings and the Kafka version of the broker's config-file.
 	ACLFile string `json:"acl-file,omitempty"`
 	// The Kafka release of the cluster whose ACLs these are, such as 3.9 or 4.4. CIDR hosts match only from 4.4 on.
-	// Default: that of the config-file, else that of the lab's broker.
+	// A version in the config-file wins.
 	KafkaVersion string `json:"kafka-version,omitempty" jsonschema:"oneof_type=string;number"`
 	// ACLs of the reproduced cluster that match no client there and are not created in the lab: those with CIDR hosts
 	// before Kafka 4.4. "brokerlab check" lists them as not exercised. As in Kafka, they still turn

@@ -41,8 +41,8 @@ type Version struct {
 	Known  bool   // false if the release was not determined, and the default was assumed
 	Source string // where the version comes from
 
-	// MetadataVersion is the finalized metadata.version level of a live cluster. It is 0 if the ACLs come from files,
-	// or if the cluster does not have that feature.
+	// MetadataVersion is the finalized metadata.version level of a live cluster, or that of a Kafka resource. It is 0 if
+	// it is not known, or if the cluster does not have that feature.
 	MetadataVersion int16
 	// Mixed is true if a live cluster has both brokers older than 4.4 and brokers of 4.4 or later. Name and CIDR then
 	// describe the release given with --kafka-version, or else that of the oldest broker.
@@ -113,7 +113,8 @@ func ForFiles(flag string, config *serverconfig.Config) (Version, error) {
 	metadata, _, _ := strings.Cut(named.Metadata, "-IV")
 	name := cmp.Or(named.Version, metadata)
 	if major, minor, ok := parseRelease(strings.Replace(name, ".x", ".0", 1)); ok {
-		return Version{Name: name, CIDR: matchesCIDR(major, minor), Known: true, Source: named.Source}, nil
+		level, _ := feature.Parse(named.Metadata) // 0 if it is not set, or newer than any that is known
+		return Version{Name: name, CIDR: matchesCIDR(major, minor), Known: true, Source: named.Source, MetadataVersion: level}, nil
 	}
 	zooKeeper := strings.TrimSpace(properties[FromZooKeeper]) != ""
 	protocol := strings.TrimSpace(properties[FromProtocol])

@@ -148,9 +148,38 @@ func TestAGeneratedLabKeepsItsVersion(t *testing.T) {
 	}
 }
 
+func TestALabWithoutAVersionOrARangeGivesNoVersion(t *testing.T) {
+	t.Parallel()
+	hosts := fileOfLines(t, "acls.csv", bobsRow+"User:bob,Topic,LITERAL,t,Read,Deny,10.0.0.2\nUser:bob,Topic,LITERAL,t,Read,Deny,10.0.0.3")
+	lab := filepath.Join(t.TempDir(), "lab.yaml")
+	expectStatus(t, "lab init --acls "+hosts+" -o "+lab, 0)
+	expectStatus(t, "acls fold "+lab, 2, "--kafka-version")
+}
+
+func TestExcludingAWrapperDoesNotHideTheScriptThatItRuns(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"./wait.sh k:9092 -- ./deny", "./wait.sh deny.sh", "./wait.sh; . ./deny.inc"} {
+		export := "acls export --to jsonl --exclude wait.sh " + fileOfLines(t, "grant.sh", grantToBob+line)
+		expectStatus(t, export, 2, "--exclude deny")
+		expectStatus(t, export+" --exclude deny*", 0)
+	}
+}
+
+func TestALabRefusesACLsThatMayNotBeApplied(t *testing.T) {
+	t.Parallel()
+	dir := directoryWith(t, "compose.yaml", initService+"    command: "+grantAnn+"t\n    profiles: [debug]\n")
+	lab := "name: l\nnodes: {b: {kind: broker, config: {" + strings.Replace(standardClass, "=", ": ", 1) + "}}}\nacl-file: " + dir
+	if got := run(t, "brokerlab", "lab", "validate", fileOfLines(t, "lab.yaml", lab)); got.code != 2 || !strings.Contains(got.errout, "compose.yaml") {
+		t.Errorf("lab validate = %+v, want status 2 for compose.yaml", got)
+	}
+}
+
 func TestALabRefusesFilesThatItsClusterWouldNotApply(t *testing.T) {
 	t.Parallel()
 	const subnets = "subnets: {dc: {cidr: 10.1.0.0/24}}\n"
+	const ownACL = "acls: [{principal: 'User:bob', operation: READ, resource: 'Topic:t'}]\n"
+	const shop = "principal: 'User:CN=shop', operation: WRITE, resource: 'Topic:orders'"
+	const migration = "steps: [{acls: {add: [{" + shop + ", host: 10.1.0.0/24}]}}, {acls: {remove: [{" + shop + "}]}}]\n"
 	kafka44 := strings.Replace(ownKafka, "4.1.0", "4.4.0", 1)
 	rangeUser := ownUser + "        host: 10.1.0.0/24\n"
 	for _, c := range []struct {
@@ -160,8 +189,11 @@ func TestALabRefusesFilesThatItsClusterWouldNotApply(t *testing.T) {
 	}{
 		{"a range on 4.4", kafka44, rangeUser, "", 0, ""},
 		{"no range on 4.1", ownKafka, ownUser, "", 0, ""},
-		{"a range on 4.1", ownKafka, rangeUser, "", 2, "kafka-version"},
-		{"a range after the upgrade", ownKafka, rangeUser, "kafka-version: 4.4\n", 0, ""},
+		{"a range on 4.1", ownKafka, rangeUser, "", 2, "Kafka 4.1.0"},
+		{"a range at an old metadata.version", strings.Replace(kafka44, "4.4.0", "4.4.0\n    metadataVersion: 4.3-IV0", 1), rangeUser, "", 2, "4.3-IV0"},
+		{"a range that decides after a step", ownKafka, ownUser, migration, 2, "10.1.0.0/24"},
+		{"a range beside the lab's own ACL", standardSettings, aclCSVHeader + "\nUser:bob,Topic,LITERAL,t,Read,Deny,10.1.0.0/24\n", ownACL, 2, "kafka-version"},
+		{"a stated version beside the file's", ownKafka, rangeUser, "kafka-version: 4.4\n", 2, "Kafka 4.1.0"},
 		{"an invalid version", ownKafka, ownUser, "kafka-version: 7.9\n", 2, "lab.yaml:5"},
 		{"another label", kafka44, strings.Replace(ownUser, "cluster: main", "cluster: old", 1), "", 2, "strimzi.io/cluster"},
 		{"an unknown version", standardSettings, bobsRangeDeny, "", 2, "kafka-version"},

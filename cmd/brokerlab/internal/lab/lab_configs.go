@@ -48,7 +48,8 @@ func checkBrokers(lab *topology.Lab) (warnings []string, err error) {
 	if err == nil { // otherwise they would repeat it
 		warnings = append(warnings, mistakes.Find(lab).Lines()...)
 	}
-	return warnings, errors.Join(err, aclsource.CheckLab(lab))
+	ofACLs, errACLs := aclsource.CheckLab(lab)
+	return append(warnings, ofACLs...), errors.Join(err, errACLs)
 }
 
 // checkFile checks the broker properties of a lab, and for a file with steps also refuses what no run could use.

@@ -56,6 +56,7 @@ func LintReview(review *aclsource.Review, o ReviewOptions) Verdict {
 		if hasNewRange(review) && !after.Version.Known {
 			v.Unproven = append(v.Unproven, "whether the new ACLs with a CIDR host work. "+aclsource.ErrVersion.Error())
 		}
+		v.Unproven = append(v.Unproven, aclimpact.Sides(*review).CreationProblems()...)
 		if len(v.Unproven) > 0 {
 			unchecked = v.Unproven
 		}

@@ -238,7 +238,7 @@ func (r *reader) refusals() error {
 	const mostShown = 20
 	var errs []error
 	for _, in := range r.inputs {
-		in.err = r.adviseHelm(in, in.err)
+		in.err = in.adviseOnSourcing(r.adviseHelm(in, in.err))
 		switch {
 		case in.err == nil:
 		case !in.isFromDirectory():

@@ -70,8 +70,8 @@ type gap struct {
 	isSelfContained bool
 	mayApply        bool // it is self-contained, but the cluster may have its ACLs
 	// isOpaque means that the ACLs are somewhere else, so they may be about any principal.
-	isOpaque bool
-	included string // the file that a script runs there, or ""
+	isOpaque      bool
+	includedFlags string // the flags that exclude the files that a script runs there, or ""
 
 	file, remedy string // set only in [Setup]; see [input.remedyFor]
 }

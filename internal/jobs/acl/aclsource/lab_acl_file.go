@@ -32,7 +32,9 @@ func readACLFile(path string, config *serverconfig.Config, isTrusted bool) (*Set
 	if err != nil {
 		return nil, err
 	}
-	r.Config = config
+	if r.Config = config; config != nil {
+		r.SettingsFrom = config.Release.Place()
+	}
 	r.inputs = slices.DeleteFunc(r.inputs, func(in *input) bool { return in.kind == filekind.Lab && in.isFromDirectory() })
 	for _, in := range r.inputs {
 		if in.kind == filekind.Lab || in.kind == filekind.Compose && !isTrusted {
@@ -51,13 +53,13 @@ func readACLFile(path string, config *serverconfig.Config, isTrusted bool) (*Set
 const flagsInLabs = "A lab file takes no flags of the ACL commands. For --properties, use config-file; for --set, config; " +
 	"for --exclude, a smaller directory or the output of brokerlab acls export."
 
-// checkAllApplied returns an error for a KafkaUser with ACLs that Strimzi does not apply.
+// checkAllApplied returns an error for ACLs that may not be applied, as those of a KafkaUser that Strimzi ignores.
 func (r *reader) checkAllApplied() error {
-	if len(r.Unread) == 0 {
+	doubts := slices.Concat(r.Unread, r.Uncertain)
+	if len(doubts) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s\nThe cluster does not get its ACLs from this file: correct the KafkaUser, or move it out of acl-file",
-		textfmt.Printable(r.Unread[0]))
+	return fmt.Errorf("%s\nThe cluster may not get the ACLs of this file: correct it, or move it out of acl-file", textfmt.Printable(doubts[0]))
 }
 
 // checkedBroker returns the first broker of a lab that clients connect to, or nil.
@@ -86,6 +88,9 @@ func configFileOf(lab *topology.Lab) *serverconfig.Config {
 		} else if setting, isSet := whole.Settings[key]; isSet {
 			part.Settings[key] = setting
 		}
+	}
+	if n.Kind == topology.Kafka && part.Settings[authorizerKey].Value != "" { // it loads the class, or the lab says that it cannot
+		part.Settings[authorizerKey] = serverconfig.Setting{Value: standardAuthorizer}
 	}
 	config, err := serverconfig.FromFile("", part, nil)
 	if err != nil { // a placeholder, which the checks of the lab's configs report

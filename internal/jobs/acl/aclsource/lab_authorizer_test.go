@@ -37,7 +37,7 @@ func TestACLsAreRefusedOnlyIfAClusterCannotCreateThem(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = aclsource.CheckLab(lab)
+		_, err = aclsource.CheckLab(lab)
 		if (err != nil) != (c.place != "") {
 			t.Errorf("%s: CheckLab = %v, want refused: %t", name, err, c.place != "")
 		}

@@ -10,13 +10,17 @@ import (
 
 const authorizerKey = "authorizer.class.name"
 
-// CheckLab refuses a lab whose ACLs cannot be read or created, or would not decide as they do in its cluster.
-func CheckLab(lab *topology.Lab) error {
+// CheckLab refuses a lab whose ACLs cannot be read or created, or would not decide as they do in its cluster. The
+// warnings are about its acl-file.
+func CheckLab(lab *topology.Lab) (warnings []string, err error) {
 	acls, err := readLabACLs(lab, true)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return cmp.Or(checkHasAuthorizer(lab, acls.created), checkRanges(lab, acls))
+	if acls.file != nil {
+		warnings = acls.file.Warnings
+	}
+	return warnings, cmp.Or(checkHasAuthorizer(lab, acls.created), checkRanges(lab, acls))
 }
 
 // checkHasAuthorizer refuses ACLs that no broker can create. The error has the place of the first.
@@ -29,9 +33,12 @@ func checkHasAuthorizer(lab *topology.Lab, acls []Entry) error {
 	if acls[0].Line > 0 {
 		place = fmt.Sprintf("%s:%d", place, acls[0].Line)
 	}
-	return fmt.Errorf("%s: the lab has ACLs, but no authorizer on %s: add %s: %s to the brokers' config, "+
-		"or delete the ACLs if the real brokers have no authorizer",
-		place, strings.Join(lacking, ", "), authorizerKey, standardAuthorizer)
+	advice := fmt.Sprintf("add %s: %s to the brokers' config", authorizerKey, standardAuthorizer)
+	if config := configFileOf(lab); config != nil && config.Authorizer == "" {
+		advice = "its config-file sets none, so the real broker allows every request; enable the authorizer in that file"
+	}
+	return fmt.Errorf("%s: the lab has ACLs, but no authorizer on %s: %s, or delete the ACLs if the real brokers have no authorizer",
+		place, strings.Join(lacking, ", "), advice)
 }
 
 // withoutAuthorizer returns the brokers that lack an authorizer, in the clusters that cannot create ACLs. A cluster

@@ -28,29 +28,36 @@ func (r *reader) takeVersionOfLab() {
 	}
 }
 
-// versionOfLab returns the first version that is known of: kafka-version, the config-file or the settings in acl-file,
-// and the broker's own. brokerlab's broker decides as 4.4, but says nothing about a cluster whose files the lab reads.
+// versionOfLab returns the first version that is known of: the config-file or the settings in acl-file, kafka-version,
+// and the broker's own.
 func versionOfLab(lab *topology.Lab, acls *labACLs) (kafkaversion.Version, error) {
+	stated := kafkaversion.Default()
 	if lab.KafkaVersion != "" {
-		return kafkaversion.ForLab(lab.KafkaVersion, lab.KafkaVersionAt)
+		var err error
+		if stated, err = kafkaversion.ForLab(lab.KafkaVersion, lab.KafkaVersionAt); err != nil {
+			return stated, err
+		}
 	}
 	config := configFileOf(lab)
 	if config == nil && acls.file != nil && acls.file.SettingsFrom != "" {
 		config = acls.file.Config
 	}
-	version, _ := kafkaversion.ForFiles("", config) // an invalid value gives no version
-	if version.Known {
-		return version, nil
+	if shown, _ := kafkaversion.ForFiles("", config); shown.Known { // an invalid value gives no version
+		return shown, nil
 	}
-	if acl.CountCIDR(Bindings(acls.omitted)) > 0 { // its broker is not the cluster's, which ignores them
-		return kafkaversion.Default(), nil
+	n := checkedBroker(lab)
+	omitsRanges := acl.CountCIDR(Bindings(acls.omitted)) > 0 // the cluster ignores them, whatever the lab's broker does
+	if stated.Known || n == nil || omitsRanges {
+		return stated, nil
 	}
-	version = kafkaversion.Default()
-	if n := checkedBroker(lab); n != nil && (config == nil || n.Version != "") {
-		version = kafkaversion.ForNode(n.Version)
-		version.Known, version.Source = true, "the lab's node "+n.Name
+	// brokerlab's broker says nothing about a real cluster, unless the lab was written to match ranges.
+	isWrittenFor44 := config == nil && acl.CountCIDR(Bindings(acls.created)) > 0
+	if n.Version == "" && !isWrittenFor44 {
+		return stated, nil
 	}
-	return version, nil
+	own := kafkaversion.ForNode(n.Version)
+	own.Known, own.Source = true, "the lab's node "+n.Name
+	return own, nil
 }
 
 // checkRanges refuses a lab whose broker would match a CIDR host that its cluster does not, or may not.
@@ -58,16 +65,12 @@ func checkRanges(lab *topology.Lab, acls *labACLs) error {
 	version, err := versionOfLab(lab, acls)
 	n := checkedBroker(lab)
 	matchesInLab := n != nil && kafkaversion.ForNode(n.Version).CIDR
-	if err != nil || !matchesInLab || version.Known && version.CIDR {
+	matchesInCluster := version.Known && version.CIDR && !version.RefusesCIDR()
+	hasOnlyOwnRanges := acls.file == nil || acl.CountCIDR(acls.file.ACLs) == 0 // they are for the lab's broker
+	if err != nil || !matchesInLab || matchesInCluster || !version.Known && hasOnlyOwnRanges {
 		return err
 	}
-	var judged []Entry
-	if version.Known {
-		judged = slices.Concat(acls.created, addedBySteps(lab))
-	} else if acls.file != nil { // the lab file's own ACLs are for the lab's broker
-		judged = acls.file.Entries
-	}
-	b := (&Setup{Entries: judged, ACLs: Bindings(judged)}).decidingRange()
+	b := firstDecidingRange(lab, acls.created)
 	switch {
 	case b == nil:
 		return nil
@@ -75,18 +78,25 @@ func checkRanges(lab *topology.Lab, acls *labACLs) error {
 		return fmt.Errorf("%s\nCIDR hosts match nobody before Kafka 4.4, and the cluster's version is not known: "+
 			`add it to the lab file, as in kafka-version: "4.4"`, b.Text())
 	}
-	return fmt.Errorf("%s\nThis CIDR host matches nobody on %s, but the lab's broker would match it. "+
-		`Write exact hosts (brokerlab acls expand), or add kafka-version: "4.4" to test the cluster after its upgrade`, b.Text(), version)
+	return fmt.Errorf("%s\nThe lab's broker would match this host, but %s. To test the cluster after an upgrade, change the version in %s",
+		b.Text(), version.CIDRWarning([]acl.Binding{b.Binding}), version.Source)
 }
 
-// addedBySteps returns the ACLs that the steps of a scenario add.
-func addedBySteps(lab *topology.Lab) (all []Entry) {
-	if lab.Scenario == nil {
-		return nil
+// firstDecidingRange returns an ACL whose CIDR host decides at the start of a lab or after one of its steps, or nil.
+func firstDecidingRange(lab *topology.Lab, created []Entry) *Entry {
+	setup := &Setup{Entries: created, ACLs: Bindings(created)}
+	found := setup.decidingRange()
+	for i := 0; found == nil && lab.Scenario != nil && i < len(lab.Scenario.Steps); i++ {
+		step := &lab.Scenario.Steps[i]
+		added, _ := listedEntries(step.AddACLs, nil) // the step itself reports an invalid ACL
+		removed, _ := listedEntries(step.RemoveACLs, nil)
+		if len(added)+len(removed) == 0 {
+			continue
+		}
+		isRemoved := setOf(Bindings(removed))
+		setup.Entries = slices.DeleteFunc(slices.Concat(setup.Entries, added), func(e Entry) bool { return isRemoved[e.Binding] })
+		setup.ACLs = Bindings(setup.Entries)
+		found = setup.decidingRange()
 	}
-	for i := range lab.Scenario.Steps {
-		added, _ := listedEntries(lab.Scenario.Steps[i].AddACLs, nil) // the step itself reports an invalid ACL
-		all = append(all, added...)
-	}
-	return all
+	return found
 }

@@ -130,7 +130,7 @@ func (r *reader) checkMountedCode(in *input, run scriptRun) {
 			isLoaded := slices.ContainsFunc(r.byName[filepath.Base(location)], func(file *input) bool { return file.location == location })
 			if !isLoaded && !in.isInside(location) && !r.isExcluded(in, word) {
 				message := fmt.Sprintf("%s: %.100q is mounted from a file that is not read: name a directory that has both", in.place(call.Line), word)
-				r.addGap(in, gap{message: message, isOpaque: true, included: word})
+				r.addGap(in, gap{message: message, isOpaque: true, includedFlags: excludeFlagsFor([]string{word})})
 			}
 		}
 	}
@@ -139,13 +139,15 @@ func (r *reader) checkMountedCode(in *input, run scriptRun) {
 // checkUnread passes on the warnings of a script, and makes gaps of the code that it runs. A script of the directory is read by itself.
 func (r *reader) checkUnread(in *input, run scriptRun) {
 	isCovered := map[int]bool{}
-	unreadCalls := map[int]aclscript.Call{} // the first on each line
-	words := map[int][]string{}             // of the calls on each line
+	included := map[int][]string{} // the unread files that each line runs
+	words := map[int][]string{}    // of the calls on each line
 	for _, call := range run.Others {
 		words[call.Line] = append(words[call.Line], call.Words...)
-		if covered, seen := isCovered[call.Line]; call.RunsCode && (covered || !seen) {
-			isCovered[call.Line] = r.runsKnownScript(in, call) || r.isExcluded(in, includedFile(call))
-			unreadCalls[call.Line] = call
+		if call.RunsCode {
+			names, covered := r.unreadFiles(in, call)
+			wasCovered, seen := isCovered[call.Line]
+			isCovered[call.Line] = covered && (wasCovered || !seen)
+			included[call.Line] = append(included[call.Line], names...)
 		}
 	}
 	warnings := slices.Clone(run.Warnings)
@@ -155,10 +157,10 @@ func (r *reader) checkUnread(in *input, run scriptRun) {
 		if isCovered[note.Line] {
 			continue
 		}
-		call := unreadCalls[note.Line]
-		g := gap{message: message, text: strings.Join(words[note.Line], " "), isOpaque: call.RunsCode, included: includedFile(call)}
-		if g.included != "" {
-			g.message += "; if it does not, add " + excludeFlagFor(g.included)
+		_, runsCode := isCovered[note.Line]
+		g := gap{message: message, text: strings.Join(words[note.Line], " "), isOpaque: runsCode}
+		if g.includedFlags = excludeFlagsFor(slices.Compact(slices.Sorted(slices.Values(included[note.Line])))); g.includedFlags != "" {
+			g.message += "; if it does not, add " + g.includedFlags
 		}
 		r.addGap(in, g)
 	}

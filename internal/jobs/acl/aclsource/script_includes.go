@@ -1,11 +1,14 @@
 package aclsource
 
 import (
+	"fmt"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclscript"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/pathrefs"
 )
 
@@ -13,32 +16,57 @@ import (
 
 var (
 	// readsScript matches a program whose first argument is a script.
-	readsScript = regexp.MustCompile(`^(\.|source)$|(^|/)(ba|da|k|z)?sh$`)
-	scriptName  = regexp.MustCompile(`\.(ba|k|z)?sh$`)
+	readsScript   = regexp.MustCompile(`^(\.|source)$|(^|/)(ba|da|k|z)?sh$`)
+	systemProgram = regexp.MustCompile(`^(/usr)?/s?bin/[^.]+$`)
+	scriptName    = regexp.MustCompile(`\.(ba|k|z)?sh$`)
 )
 
-// includedFile returns the file whose code a call runs, or "" if the call does not show its name.
-func includedFile(call aclscript.Call) string {
+// includedFiles returns the files whose code a call runs, as far as it shows their names.
+func includedFiles(call aclscript.Call) (names []string) {
 	for i, word := range call.Words {
-		isProgram := i == 0 && strings.Contains(word, "/") && !readsScript.MatchString(word)
+		isProgram := strings.Contains(word, "/") && (i == 0 || call.Words[i-1] == "--") && !systemProgram.MatchString(word)
 		isArgumentOfShell := i > 0 && readsScript.MatchString(call.Words[i-1]) && !strings.HasPrefix(word, "-")
-		if !isProgram && !isArgumentOfShell && !scriptName.MatchString(word) {
-			continue
+		if isProgram || isArgumentOfShell || scriptName.MatchString(word) {
+			names = append(names, word)
 		}
-		if strings.ContainsAny(path.Base(word), "$`()") {
-			return ""
-		}
-		return word
 	}
-	return ""
+	return names
 }
 
-// excludeFlagFor returns the flag that matches an included file in any directory.
-func excludeFlagFor(name string) string {
-	return strings.Replace(pathrefs.ExcludeFlag(path.Base(name)), "./", "", 1)
+// unreadFiles returns those [includedFiles] that are neither excluded, nor run as a script that is read by itself.
+// isCovered reports whether that leaves no code of the call unread.
+func (r *reader) unreadFiles(in *input, call aclscript.Call) (names []string, isCovered bool) {
+	included := includedFiles(call)
+	names = slices.DeleteFunc(slices.Clone(included), func(name string) bool {
+		return r.isExcluded(in, name) || !isSourcing(call) && r.runsKnownScript(in, aclscript.Call{Words: []string{name}})
+	})
+	return names, len(names) == 0 && (len(included) > 0 || r.runsKnownScript(in, call))
+}
+
+// excludeFlagsFor returns the flags that match included files in any directory, or "" if a name is computed.
+func excludeFlagsFor(names []string) string {
+	var flags []string
+	for _, name := range names {
+		if strings.ContainsAny(path.Base(name), "$`()") {
+			return ""
+		}
+		flags = append(flags, strings.Replace(pathrefs.ExcludeFlag(path.Base(name)), "./", "", 1))
+	}
+	return strings.Join(flags, " ")
+}
+
+var sourcingLine = regexp.MustCompile(`(?m)^\s*(source|\.)\s`)
+
+// adviseOnSourcing adds to the error of a script that the cause may be a file that it includes.
+func (in *input) adviseOnSourcing(err error) error {
+	if err == nil || in.kind != filekind.Script || !sourcingLine.Match(in.text) {
+		return err
+	}
+	return fmt.Errorf("%w\n%s sources a file, which is not read and makes earlier variables unknown: "+
+		"give a copy with that file's text in place of the line", err, in.name())
 }
 
 // isExcluded reports whether --exclude matches a file that a script names.
 func (r *reader) isExcluded(script *input, name string) bool {
-	return name != "" && pathrefs.Excludes(r.options.Exclude, r.options.Files, path.Join(path.Dir(script.relPath), name))
+	return pathrefs.Excludes(r.options.Exclude, r.options.Files, path.Join(path.Dir(script.relPath), name))
 }

@@ -44,8 +44,8 @@ func (r *reader) findMissingACLs() {
 // remedyFor returns the flag that leaves out the ACLs of a gap, or "" if there is none.
 func (in *input) remedyFor(g gap) string {
 	switch {
-	case g.included != "":
-		return excludeFlagFor(g.included)
+	case g.includedFlags != "":
+		return g.includedFlags
 	case in.isFromDirectory():
 		return pathrefs.ExcludeFlag(in.relPath)
 	}
@@ -98,7 +98,7 @@ func unreadError(gaps []gap) error {
 		}
 	}
 	advice := "Give the output of kafka-acls.sh --list instead"
-	if slices.ContainsFunc(gaps, func(g gap) bool { return g.included != "" }) {
+	if slices.ContainsFunc(gaps, func(g gap) bool { return g.includedFlags != "" }) {
 		advice += ", or a copy of the script with the commands of the file that it runs"
 	}
 	advice += "."
@@ -123,7 +123,7 @@ var (
 // from anywhere in its file, from a file of variables, or from a ConfigMap or Secret. In a template it may be anybody.
 func (r *reader) indexUnread(in *input, g gap) {
 	text := g.text
-	place := gap{message: g.message, included: g.included, remedy: in.file().remedyFor(g)}
+	place := gap{message: g.message, includedFlags: g.includedFlags, remedy: in.file().remedyFor(g)}
 	spellsOut := namedPrincipal.MatchString(text) && !computedPrincipal.MatchString(text)
 	if g.isOpaque || !spellsOut && templateAction.MatchString(text) {
 		r.unreadWords.add(place, acl.Everybody)

@@ -75,7 +75,8 @@ func (s *Step) awaitsNodes() bool { return s.Does.Ends && s.Does.Waits && len(s.
 func New(path string, lab *topology.Lab, o Flags) (*Plan, error) {
 	lab = netlab.Localize(lab)
 	warnings, err := labconfig.Check(lab)
-	err = errors.Join(err, aclsource.CheckLab(lab))
+	ofACLs, errACLs := aclsource.CheckLab(lab)
+	warnings, err = append(warnings, ofACLs...), errors.Join(err, errACLs)
 	untested := labconfig.FindUntested(lab)
 	if err != nil {
 		return nil, untested.Differences.Explain(err)
