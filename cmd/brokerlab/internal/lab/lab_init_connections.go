@@ -29,7 +29,7 @@ func (o *labInitOptions) planReplay(env cli.Env, p *cli.Progress, source reprodu
 		loaded.Warnings = append(loaded.Warnings, warning)
 	}
 	loaded.Version = version
-	if err = loaded.Stored().CheckVersion(); err != nil {
+	if err := loaded.Stored().CheckVersion(); err != nil {
 		return nil, err
 	}
 	return reproduce.PlanReplay(source, loaded.Config, version, loaded.Warnings, o.population)

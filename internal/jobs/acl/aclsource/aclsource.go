@@ -145,6 +145,14 @@ func Load(ctx context.Context, o Options) (*Setup, error) {
 
 // read fills the setup.
 func (r *reader) read(ctx context.Context) error {
+	if err := r.readWithoutCluster(); err != nil || r.options.Cluster == nil {
+		return err
+	}
+	return r.readCluster(ctx, r.options)
+}
+
+// readWithoutCluster fills the setup from the files and the options.
+func (r *reader) readWithoutCluster() error {
 	o := r.options
 	r.readFiles()
 	settingsErr := r.findSettings()
@@ -168,8 +176,8 @@ func (r *reader) read(ctx context.Context) error {
 			r.warn((&input{path: path}).name() + " has no ACLs")
 		}
 	}
-	if o.Cluster != nil {
-		return r.readCluster(ctx, o)
+	if o.Cluster != nil { // it has the ACLs and the version
+		return nil
 	}
 	r.ACLs = Bindings(r.Entries)
 	r.Version, err = kafkaversion.ForFiles(o.KafkaVersion, r.Config)

@@ -2,7 +2,6 @@ package aclsource
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -41,7 +40,7 @@ func readACLFile(path string, config *serverconfig.Config, isTrusted bool) (*Set
 			in.kind = filekind.ACLs
 		}
 	}
-	if err = r.read(context.Background()); err == nil { // only a cluster needs a context
+	if err = r.readWithoutCluster(); err == nil {
 		err = cmp.Or(r.CheckWhole(), r.checkAllApplied(), r.CheckEmpty())
 	}
 	if err != nil && strings.Contains(err.Error(), " --") {
