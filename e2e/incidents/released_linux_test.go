@@ -80,12 +80,26 @@ func TestLabFilesOfReleasesStayValid(t *testing.T) {
 	}
 }
 
-func TestGatesOfReleasesStillPass(t *testing.T) {
+func TestGatesOfReleasesPassAfterOnePaste(t *testing.T) {
 	t.Parallel()
+	harness.NeedRoot(t)
+	edits := regexp.MustCompile(`(?m)^(Delete|Paste):\n((?: .*\n)+)`)
 	eachReleased(t, "gate.yaml", func(t *testing.T, file string) {
 		t.Helper()
-		if code, r := harness.RunScenarios(t, file); code != 0 {
-			t.Errorf("run = exit %d, want 0: %+v", code, r)
+		dir, text := t.TempDir(), harness.ReadFile(t, file)
+		harness.WriteFile(t, dir, "server.properties", harness.ReadFile(t, filepath.Join(filepath.Dir(file), "server.properties")))
+		first := harness.Brokerlab(t, "run", "--wait", "no", harness.WriteFile(t, dir, "gate.yaml", text))
+		for _, edit := range edits.FindAllStringSubmatch(first.Stdout, -1) {
+			if edit[1] == "Paste" {
+				text = strings.Replace(text, "accepted:\n", "accepted:\n"+edit[2], 1)
+				continue
+			}
+			for line := range strings.Lines(edit[2]) {
+				text = strings.Replace(text, line, "", 1)
+			}
+		}
+		if code, r := harness.RunScenarios(t, harness.WriteFile(t, dir, "gate.yaml", text)); code != 0 {
+			t.Errorf("run = exit %d after the edits of %+v, want 0: %+v", code, first, r)
 		}
 	})
 }

@@ -11,17 +11,13 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
-const (
-	acceptedKey        = "accepted"
-	acceptedVersionKey = "accepted-version"
-)
+const acceptedKey = "accepted"
 
 // Accepted is a node's "accepted" key: the values of its config-file that the user has accepted without a test.
 type Accepted struct {
 	Values    map[string]string
 	At        Position            // of the key, which may be under "defaults"
 	Positions map[string]Position // of each entry
-	Version   int                 // of "accepted-version": 1 or 2
 }
 
 // decodeAccepted decodes an "accepted" key, in which variables are not replaced. A key without a value is an empty
@@ -43,28 +39,10 @@ func (r *resolver) resolveAccepted(path string, fileNode FileNode) *Accepted {
 	}
 	path += "." + acceptedKey
 	accepted := &Accepted{Values: toStringMap(fileNode.Accepted), At: r.position(path), Positions: map[string]Position{}}
-	accepted.Version = max(fileNode.AcceptedVersion, 1)
 	for key := range fileNode.Accepted {
 		accepted.Positions[key] = r.position(path + "." + key)
 	}
 	return accepted
-}
-
-// checkAcceptedKeys reports "accepted" and "accepted-version" where they can have no effect.
-func (r *resolver) checkAcceptedKeys(path string, fileNode FileNode) {
-	const latest = 2
-	versionPath := path + "." + acceptedVersionKey
-	version := fileNode.AcceptedVersion
-	switch {
-	case fileNode.ConfigFile == "" && fileNode.Accepted != nil:
-		r.errorAt(path+"."+acceptedKey, "accepted needs config-file")
-	case version == 0 && !r.isWritten(versionPath):
-	case version < 1 || version > latest:
-		r.errorAt(versionPath, "accepted-version is %d: want 1 or %d; a later version needs a later brokerlab",
-			version, latest)
-	case fileNode.Accepted == nil:
-		r.errorAt(versionPath, "accepted-version needs accepted: add accepted: {}, and a run prints its lines")
-	}
 }
 
 // renameAdvice says how to edit a group whose listener is no longer in the config-file of a node with "accepted". It

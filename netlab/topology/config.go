@@ -20,7 +20,9 @@ func (r *resolver) resolveConfig(path string, fileNode FileNode, node *Node) {
 	if fileNode.ConfigFile == "" && fileNode.ConfigService != "" {
 		r.errorAt(path+".config-service", "config-service needs config-file")
 	}
-	r.checkAcceptedKeys(path, fileNode)
+	if fileNode.ConfigFile == "" && fileNode.Accepted != nil {
+		r.errorAt(path+"."+acceptedKey, "accepted needs config-file")
+	}
 	if fileNode.ConfigFile == "" && len(fileNode.Config) == 0 {
 		return
 	}

@@ -131,7 +131,6 @@ func (n FileNode) withDefaults(defaults *FileNode) FileNode {
 	}
 	n.Config = mergeDefaults(defaults.Config, n.Config)
 	n.Accepted = mergeDefaults(defaults.Accepted, n.Accepted)
-	n.AcceptedVersion = cmp.Or(n.AcceptedVersion, defaults.AcceptedVersion)
 	n.Env = mergeDefaults(defaults.Env, n.Env)
 	return n
 }

@@ -87,13 +87,12 @@ type FileNode struct {
 	ConfigFile string `json:"config-file,omitempty"`
 	// For broker and kafka: the Compose service or broker ID to read, if config-file has several brokers.
 	ConfigService Text `json:"config-service,omitempty"`
-	// For broker and kafka: the values of config-file that a lab cannot test, as "brokerlab lab init" records them. One
+	// For broker and kafka: the values of config-file, as "brokerlab lab init" records them. One
 	// that is changed, added or removed is unchecked. "any" accepts every value of a key. With {}, a run prints the
 	// list.
 	Accepted map[string]Text `json:"accepted,omitzero"`
-	// For broker and kafka: which values belong under accepted. Version 2 adds the deployment around the listeners,
-	// data directories and retention, and wants clients on each listener. Default: 1.
-	AcceptedVersion int `json:"accepted-version,omitempty" jsonschema:"minimum=1,maximum=2"`
+	// Has no effect. Gates of 0.9.0 have it.
+	AcceptedVersion int `json:"accepted-version,omitempty"`
 	// For broker and kafka: listeners in Kafka's form, such as SASL_SSL://:9095. Default: PLAINTEXT on 9092, SSL on
 	// 9093, SASL_PLAINTEXT on 9094 and SASL_SSL on 9095, each for IPv4 and IPv6.
 	Listeners Strings `json:"listeners,omitempty"`

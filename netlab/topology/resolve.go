@@ -463,7 +463,6 @@ func (r *resolver) resolveExecNode(path string, fileNode FileNode, node *Node) {
 		"logs": len(fileNode.Logs) > 0, "cluster": fileNode.Cluster != "", "config": len(fileNode.Config) > 0,
 		"config-file": fileNode.ConfigFile != "", "config-service": fileNode.ConfigService != "",
 		"listeners": len(fileNode.Listeners) > 0, acceptedKey: fileNode.Accepted != nil,
-		acceptedVersionKey: fileNode.AcceptedVersion != 0,
 	})
 	if len(fileNode.Cmd) == 0 || fileNode.Cmd[0] == "" {
 		r.errorAt(path, "cmd is missing: the program that the node runs")

@@ -111,10 +111,10 @@ func (r *Result) attachNotes() {
 // attachUntested adds the lists about the config-files to the report.
 func (r *Result) attachUntested() {
 	u := &r.Untested
-	differences := report.Table{Name: "Differences from the accepted values", Columns: []string{"key", "place", "change", "old", "new"}}
+	differences := report.Table{Name: "Differences from the accepted values", Columns: []string{"key", "place", "change", "risk", "old", "new"}}
 	for i := range u.Differences {
 		d := &u.Differences[i]
-		differences.Rows = append(differences.Rows, []string{d.Key, d.Place, string(d.Change), d.Old, d.New})
+		differences.Rows = append(differences.Rows, []string{d.Key, d.Place, string(d.Change), string(d.Risk), d.Old, d.New})
 	}
 	mistakes := report.Table{Name: "Mistakes in the config-file", Columns: []string{"key", "place", "effect"}}
 	for _, m := range r.Mistakes {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
@@ -152,6 +153,7 @@ func (m *image) bitnamiUsers() {
 	listener := strings.ToUpper(cmp.Or(m.value(keyInterBroker), m.value("security.inter.broker.protocol"), "INTERNAL"))
 	if user.Value != "" && password.Value != "" && strings.HasPrefix(m.protocols()[listener], "SASL_") && m.value(Prefix(listener)+key) == "" {
 		login := fmt.Sprintf(" required username=%q password=%q", user.Value, password.Value)
+		user.Template = cmp.Or(user.Template, user.Value) + "," + cmp.Or(users.Template, users.Value)
 		user.Value, user.Unknown = user.Value+","+users.Value, cmp.Or(user.Unknown, users.Unknown)
 		password.Value, password.Unknown = password.Value+","+passwords.Value, cmp.Or(password.Unknown, passwords.Unknown)
 		s := plainUsers(user, password)
@@ -170,12 +172,17 @@ func plainUsers(users, passwords container.Variable) Setting {
 	if len(names) != len(secrets) {
 		s.Unknown = cmp.Or(s.Unknown, "KAFKA_CLIENT_PASSWORDS does not have one password for each of KAFKA_CLIENT_USERS")
 	}
-	if s.Unknown == "" {
+	module := func(names, secrets []string) string {
 		var options strings.Builder
 		for i, name := range names {
 			fmt.Fprintf(&options, " %q=%q", "user_"+name, secrets[i])
 		}
-		s.Value = "org.apache.kafka.common.security.plain.PlainLoginModule required" + options.String() + ";"
+		return "org.apache.kafka.common.security.plain.PlainLoginModule required" + options.String() + ";"
 	}
+	if s.Unknown == "" {
+		s.Value = module(names, secrets)
+	}
+	written := split(cmp.Or(users.Template, users.Value))
+	s.Template = module(written, slices.Repeat([]string{container.Placeholder}, len(written)))
 	return s
 }

@@ -13,6 +13,20 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
+// CountBrokers returns the number of brokers in the file's cluster and the place that shows it, or 0 if it is not known.
+func (f *File) CountBrokers() (count int, place string) {
+	const votersKey = "controller.quorum.voters"
+	if count, err := strconv.Atoi(f.brokers.Value); err == nil {
+		return count, f.brokers.Where
+	}
+	id, address, _ := strings.Cut(f.value(votersKey), "@")
+	isLoneVoter := id != "" && id == cmp.Or(f.value("node.id"), f.value("broker.id")) && !strings.Contains(address, "@")
+	if isLoneVoter && strings.Contains(f.value(keyRoles), "controller") && len(f.Services) <= 1 {
+		return 1, f.Settings[votersKey].Where
+	}
+	return 0, ""
+}
+
 // countServices returns the number of brokers in the cluster of a Compose service, or no value if that is not known.
 func countServices(own *container.Service, services []container.Service) Setting {
 	quorum := quorumOf(own)

@@ -58,6 +58,9 @@ func parseCompose(name, text string, o Options) (*File, error) {
 	f.Service = chosen
 	f.Services = brokers
 	f.brokers = countServices(service, services)
+	for i := range services {
+		f.AllPorts += "," + services[i].Network["ports"].Value
+	}
 	return f, nil
 }
 

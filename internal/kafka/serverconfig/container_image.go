@@ -118,7 +118,7 @@ func fromContainer(s *container.Service, where string, o Options) (*File, error)
 	m.resources = containerResources(s)
 	m.fields = networkFields(s)
 	if !nativeImage.MatchString(s.Image.Value) {
-		m.refusals = heapRefusals(heapSizesOf(s.Variables))
+		m.refusals = append(heapRefusals(heapSizesOf(s.Variables)), m.resources.refusals()...)
 	}
 	m.checkListenerNames()
 	m.useHostPaths()

@@ -2,10 +2,8 @@ package serverconfig
 
 import (
 	"regexp"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
-	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
 // aboutConnections matches the tuning configs that limit connections, or decide who gets one.
@@ -25,10 +23,4 @@ func (f *File) WhyDefaulted(key string) string {
 		return "Kafka 4 refuses the value"
 	}
 	return ""
-}
-
-// MayBeDefaulted reports whether [File.WhyDefaulted] has a reason here, or would have one in a checkout without .env.
-func (f *File) MayBeDefaulted(key string) bool {
-	needsVariable := strings.Contains(f.Settings[key].Template, container.Placeholder)
-	return f.WhyDefaulted(key) != "" || needsVariable && hasUsableDefault(key)
 }

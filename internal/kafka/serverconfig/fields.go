@@ -1,16 +1,21 @@
 package serverconfig
 
 import (
+	"cmp"
+	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
-// Field is a value of a deployment that decides who reaches a broker, and that is no broker config.
+// Field is a value of a deployment that is no broker config.
 type Field struct {
 	Setting
 
@@ -36,11 +41,30 @@ const (
 	poolPrefix    = "KafkaNodePool."
 )
 
-// Fields returns the ports, names and networks of a Compose service. Of a Kafka resource, it returns the fields of the
-// listeners, of the authorization and of the listeners' service templates, except those that Settings has.
-func (f *File) Fields() map[string]*Field { return f.fields }
+// Fields returns what a gate records beside the Settings: the heap, the limit of descriptors, the number of brokers and
+// the PLAIN users. A Compose service adds its ports, names, networks, volumes and memory limit. A Kafka resource adds its
+// listeners, their service templates, authorization, quotas, storage and memory limit, except what Settings has.
+func (f *File) Fields() map[string]*Field {
+	all := maps.Collect(maps.All(f.fields))
+	nofile := f.limitSetting(f.resources.Descriptors, strconv.FormatInt(f.resources.Descriptors.Value, 10))
+	for key, s := range map[string]Setting{HeapKey: f.heap(), NofileKey: nofile, BrokersKey: f.brokers} {
+		if s.Value != "" {
+			all[key] = &Field{Setting: s}
+		}
+	}
+	for key, s := range f.Settings {
+		if listener, name, _ := kafkaconfig.SplitListener(key); name == "plain.sasl.jaas.config" {
+			names := container.Placeholder
+			if modules, err := jaas.Parse(cmp.Or(s.Template, s.Value)); err == nil {
+				names = strings.Join(slices.Sorted(maps.Keys(jaas.PlainUsers(modules))), ",")
+			}
+			all[strings.TrimSuffix("plain-users."+listener, ".")] = &Field{Setting: Setting{Value: names, Where: s.Where}}
+		}
+	}
+	return all
+}
 
-var fieldKey = regexp.MustCompile(`\A(service|spec\.kafka|KafkaNodePool)\.`)
+var fieldKey = regexp.MustCompile(`\A((service|spec\.kafka|KafkaNodePool)\.|plain-users|(heap|nofile|brokers)\z)`)
 
 // IsFieldKey reports whether a key has the form of those of [File.Fields].
 func IsFieldKey(key string) bool { return fieldKey.MatchString(key) }
@@ -72,7 +96,8 @@ var (
 	// configField is among the settings, as Kafka's config.
 	configField = regexp.MustCompile(anyPath(`name|port|tls|superUsers|authorizerClass`,
 		`configuration\.(maxConnections|maxConnectionCreationRate)`))
-	plainField = regexp.MustCompile(anyPath(`(authentication\.)?type`,
+	plainField = regexp.MustCompile(anyPath(`(authentication\.)?type`, `resources\.limits\.memory|jvmOptions\.-Xmx|quotas\.(type|excludedPrincipals)`,
+		`storage\.(volumes\.\d+\.)?(type|size|sizeLimit|class|kraftMetadata)`,
 		`configuration\.(class|externalTrafficPolicy|loadBalancerSourceRanges|ipFamilyPolicy|ipFamilies)`,
 		`configuration\.(preferredNodePortAddressType|hostTemplate|advertised(Host|Port)Template)`,
 		`configuration\.(bootstrap|brokers\.\w+)\.(alternativeNames|host|advertisedHost|loadBalancerIP|externalIPs)`,
@@ -108,11 +133,16 @@ func strimziFields(name, text string, resource yaml.Node) map[string]*Field {
 	}
 	kafka := r.get(resource, "spec", "kafka")
 	r.read(kafkaPrefix+"authorization.", "", r.get(kafka, "authorization"))
+	r.read(kafkaPrefix, "quotas", r.get(kafka, "quotas"))
+	r.readSizes(kafkaPrefix, kafka)
 	r.readService(kafkaPrefix+"template.", "externalBootstrapService", r.get(kafka, "template"))
 	hasSharedFields := r.readService(kafkaPrefix+"template.", "perPodService", r.get(kafka, "template"))
 	lenient := &strimzi{name: name} // another cluster's pool may be a template
 	for _, pool := range lenient.poolsOf(text, resource) {
-		prefix := poolPrefix + lenient.get(*pool, "metadata", "name").Value + ".template."
+		prefix := poolPrefix + lenient.get(*pool, "metadata", "name").Value + "."
+		r.readSizes(prefix, lenient.get(*pool, "spec"))
+		r.read(prefix, "jvmOptions.-Xmx", r.get(*pool, "spec", "jvmOptions", "-Xmx")) // pools may differ
+		prefix += "template."
 		template := lenient.get(*pool, "spec", "template")
 		if template.Kind != yaml.MappingNode {
 			continue
@@ -127,6 +157,12 @@ func strimziFields(name, text string, resource yaml.Node) map[string]*Field {
 		return map[string]*Field{kafkaPrefix + "unreadable": whole}
 	}
 	return r.found
+}
+
+// readSizes adds the storage and the memory limit of the brokers of a spec.
+func (r *fieldReader) readSizes(prefix string, spec yaml.Node) {
+	r.read(prefix, "storage", r.get(spec, "storage"))
+	r.read(prefix, "resources.limits.memory", r.get(spec, "resources", "limits", "memory"))
 }
 
 // readService adds the fields of a service in a template, and reports whether it has any.

@@ -1,7 +1,6 @@
 package serverconfig
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -23,6 +22,7 @@ type File struct {
 	JAASFile    string   // the path on the host of the container's JAAS file, if that file is mounted
 	Librdkafka  bool     // the file is a configuration of kcat or librdkafka
 	Release     Release
+	AllPorts    string // the ports of all services of a Compose file, as in [File.Fields], each after a comma
 
 	// Name is that of the file. Service is the one of its brokers that was read, and Services are all of them, if its
 	// format can hold several.
@@ -30,11 +30,10 @@ type File struct {
 	Services      []string
 
 	resources        Resources
-	incomplete       string             // see [WhyIncomplete]
-	hasImageDefaults bool               // the image has defaults that are not Kafka's, and that Settings lacks
-	brokers, quotas  Setting            // see [File.Deployment]
-	strimziSummary   map[string]Setting // see [File.StrimziSummary]
-	fields           map[string]*Field  // see [File.Fields]
+	incomplete       string            // see [WhyIncomplete]
+	hasImageDefaults bool              // the image has defaults that are not Kafka's, and that Settings lacks
+	brokers          Setting           // their number in the cluster
+	fields           map[string]*Field // see [File.Fields]
 	refusals, joined []Refusal
 	hasLatestImage   bool // the image is that of the latest Kafka release, by its tag or for lack of one
 }
@@ -57,20 +56,11 @@ type Setting struct {
 	Unknown string // why the value is not known, or ""
 	// Template is Value with its variables not replaced: see [container.Variable].
 	Template string
-	// Spelling is the file's text of a value that Kubernetes or an older Kafka reads as Value, and otherwise "".
-	Spelling string
 
 	IsImageDefault bool // no variable sets it: it is a default of Bitnami's image
 	FromDotEnv     bool // the value, or a part of it, is from a Compose project's .env
 
 	lines string // see [javaprops.Entry]
-}
-
-// readAs returns the setting with the value that its text stands for.
-func (s Setting) readAs(value string) Setting {
-	s.Spelling = cmp.Or(s.Spelling, s.Value)
-	s.Value = value
-	return s
 }
 
 // Options controls how a file is read.

@@ -66,6 +66,19 @@ func misspelled(name string) string {
 	return textfmt.NearestFold(name, accessKeys(), near)
 }
 
+// MeantKey returns the key of a broker of which an unknown key may be a misspelling, or "".
+func MeantKey(key string) string {
+	_, name, _ := kafkaconfig.SplitListener(key)
+	if _, isKafkas := kafkaconfig.Resolve(key); isKafkas || IsBrokerKey(name) {
+		return ""
+	}
+	known := accessKeys()
+	for config := range kafkaconfig.All() {
+		known = append(known, config.Name)
+	}
+	return textfmt.NearestFold(name, known, len(name)/4)
+}
+
 // IsBrokerKey tells whether a broker knows the key: Apache Kafka, with KRaft or ZooKeeper, or brokerlab.
 func IsBrokerKey(key string) bool {
 	if _, ok := kafkaconfig.Lookup(key); ok || decidesAccess(key) {

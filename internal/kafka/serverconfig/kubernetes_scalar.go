@@ -42,6 +42,8 @@ func (s *strimzi) setScalar(key string, n yaml.Node) {
 	scalar := s.get(n)
 	s.set(key, scalar.Value, n)
 	if value := asInKubernetes(scalar); value != scalar.Value {
-		s.Settings[key] = s.Settings[key].readAs(value)
+		setting := s.Settings[key]
+		setting.Value = value
+		s.Settings[key] = setting
 	}
 }

@@ -113,6 +113,16 @@ func heapRefusals(sizes []heapSize) []Refusal {
 	return nil
 }
 
+// refusals finds a heap that leaves no memory for the rest of the JVM.
+func (r *Resources) refusals() []Refusal {
+	if r.Heap.Err != nil || r.Memory.Value == 0 || r.Heap.Value < r.Memory.Value {
+		return nil
+	}
+	why := fmt.Sprintf("the broker would be killed when its heap fills: %s is not below the memory limit of %s (%s)",
+		exactSize(r.Heap.Value), exactSize(r.Memory.Value), r.Memory.Source)
+	return []Refusal{{Key: HeapKey, Where: r.Heap.Source, Why: why}}
+}
+
 var javaSize = regexp.MustCompile(`\A(\d+)([kmgt]?)\z`)
 
 // parseJavaSize reads a size as the JVM does. Unlike Docker, it takes no fraction, and no unit such as Gi or gb.

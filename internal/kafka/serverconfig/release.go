@@ -51,7 +51,8 @@ func (f *File) dropEmptyEntries() {
 		entries := kafkaconfig.SplitList(s.Value)
 		if slices.Contains(entries, "") {
 			entries = slices.DeleteFunc(entries, func(entry string) bool { return entry == "" })
-			f.Settings[key] = s.readAs(strings.Join(entries, ","))
+			s.Value = strings.Join(entries, ",")
+			f.Settings[key] = s
 		}
 	}
 }

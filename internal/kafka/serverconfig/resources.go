@@ -27,7 +27,6 @@ type Resources struct {
 
 	heapPercent float64 // of Memory; 0 unless Heap follows from that
 	largestHeap int64   // that heapPercent gives; 0 for any
-	poolHeaps   []Limit // of each of Strimzi's node pools, even if they differ
 	ipv4Only    bool    // every broker's JVM has [IPv4OnlyOption]
 }
 

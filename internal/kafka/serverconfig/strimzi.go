@@ -45,10 +45,7 @@ type strimzi struct {
 
 // parseStrimzi reads a Kafka resource among the documents of a file. It returns nil if there is none.
 func parseStrimzi(name, text string, o Options) (*File, error) {
-	s := &strimzi{
-		File: &File{Settings: map[string]Setting{}, strimziSummary: map[string]Setting{}}, name: name,
-		compare: o.Compare,
-	}
+	s := &strimzi{File: &File{Settings: map[string]Setting{}}, name: name, compare: o.Compare}
 	resources := map[string]yaml.Node{}
 	for _, n := range s.find(text, kafkaKind, "Kafka") {
 		key := s.get(*n, "metadata", "name").Value
@@ -66,12 +63,12 @@ func parseStrimzi(name, text string, o Options) (*File, error) {
 		return nil, err
 	}
 	s.read(resources[chosen])
-	s.resources = strimziResources(name, text, resources[chosen])
+	var tooLarge []Refusal
+	s.resources, tooLarge = strimziResources(name, text, resources[chosen])
 	s.Service = chosen
 	s.brokers = countReplicas(name, text, resources[chosen])
-	s.readQuotas(s.get(resources[chosen], "spec", "kafka", "quotas"))
 	s.fields = strimziFields(name, text, resources[chosen])
-	s.refusals = append(s.refusals, strimziHeapRefusals(name, text, resources[chosen])...)
+	s.refusals = slices.Concat(s.refusals, strimziHeapRefusals(name, text, resources[chosen]), tooLarge)
 	return s.File, s.err
 }
 
@@ -213,8 +210,6 @@ func (s *strimzi) listener(l yaml.Node) {
 	prefix := s.listen(s.oneOf(l, "name"), s.oneOf(l, "port"), s.flag(l, "tls", false), sasl)
 	s.digest(prefix+"strimzi.authentication", auth, "type", "listenerConfig")
 	s.digest(prefix+"strimzi.listener", l, "name", "port", "tls", "authentication", "configuration")
-	s.readFields(prefix+"authentication.", auth, "type", "sasl", "enableOauthBearer", "enablePlain")
-	s.readAddresses(prefix+"addresses", s.get(l, "configuration"))
 	switch kind {
 	case "tls":
 		s.set(prefix+keyClientAuth, "required", auth)
@@ -248,7 +243,6 @@ func (s *strimzi) authorization(resource yaml.Node, mutualTLS bool) {
 		class = "org.openpolicyagent.kafka.OpaAuthorizer"
 	}
 	s.set(keyAuthorizer, class, n)
-	s.readFields("authorization.", n, "type", "authorizerClass")
 	users := []string{"CN=cluster-operator,O=io.strimzi"}
 	switch name := s.get(resource, "metadata", "name"); {
 	case !mutualTLS:

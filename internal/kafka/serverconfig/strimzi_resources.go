@@ -27,7 +27,7 @@ var poolKind = regexp.MustCompile(`\bkind["']?:\s*["']?KafkaNodePool\b`)
 
 // strimziResources reads the limits of the brokers of a Kafka resource. text is the whole file, whose node pools may
 // have limits of their own. A problem stays in the limits, because it does not concern access.
-func strimziResources(name, text string, resource yaml.Node) Resources {
+func strimziResources(name, text string, resource yaml.Node) (Resources, []Refusal) {
 	s := &strimzi{name: name}
 	kafka := s.get(resource, "spec", "kafka")
 	pools := s.brokerPools(text, resource)
@@ -35,10 +35,10 @@ func strimziResources(name, text string, resource yaml.Node) Resources {
 		pools = []yaml.Node{kafka}
 	}
 	r := s.poolResources(pools[0], kafka)
-	r.poolHeaps = []Limit{r.Heap}
+	refusals := r.refusals()
 	for i := 1; i < len(pools); i++ {
 		other := s.poolResources(pools[i], kafka)
-		r.poolHeaps = append(r.poolHeaps, other.Heap)
+		refusals = append(refusals, other.refusals()...)
 		differ := fmt.Errorf("%s and %s: the brokers' node pools have different sizes", s.where(pools[0]), s.where(pools[i]))
 		r.Heap = sameLimit(r.Heap, other.Heap, differ)
 		r.Memory = sameLimit(r.Memory, other.Memory, differ)
@@ -46,9 +46,9 @@ func strimziResources(name, text string, resource yaml.Node) Resources {
 		r.ipv4Only = r.ipv4Only && other.ipv4Only
 	}
 	if s.err != nil {
-		return Resources{Heap: Limit{Err: s.err}, Memory: Limit{Err: s.err}}
+		return Resources{Heap: Limit{Err: s.err}, Memory: Limit{Err: s.err}}, nil
 	}
-	return r
+	return r, refusals
 }
 
 // sameLimit returns a, if both limits are known and equal.

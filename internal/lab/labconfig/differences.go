@@ -29,6 +29,10 @@ type Difference struct {
 	Place  string `json:"place"` // "file:line" in the config-file or, for a removed key, in the lab file
 	Old    string `json:"old,omitempty"`
 	New    string `json:"new,omitempty"`
+	Risk   Risk   `json:"risk,omitempty"`
+	// Default applies in place of a removed key, and Nearest is the known key that is most like an unknown one.
+	Default *string `json:"default,omitempty"`
+	Nearest string  `json:"nearest,omitempty"`
 	// Record is the "file:line" of the "accepted" key, and Nodes are those that have this difference from it.
 	Record string   `json:"record"`
 	Nodes  []string `json:"nodes"`
@@ -37,6 +41,7 @@ type Difference struct {
 	Paste  string `json:"paste,omitempty"`
 
 	isRecordEmpty bool
+	hint          string // says Default or Nearest
 }
 
 func (d Difference) String() string {
@@ -51,7 +56,10 @@ func (d Difference) String() string {
 		text = fmt.Sprintf("removed from the config-file, and was %q", d.Old)
 	case Changed:
 	}
-	return fmt.Sprintf("%s: %s: %s", d.Place, d.Key, text)
+	if d.Risk != "" {
+		text = string(d.Risk) + ": " + text
+	}
+	return fmt.Sprintf("%s: %s: %s", d.Place, d.Key, strings.TrimSuffix(text+"; "+d.hint, "; "))
 }
 
 // YAMLEntry returns an entry for a node's "accepted" or "config".
@@ -62,22 +70,23 @@ func YAMLEntry(key, value string) string {
 	return textfmt.YAMLQuote(key) + ": " + value
 }
 
-// compare returns the differences of a node's record from its "accepted", sorted by key, and the other entries.
+// compare returns the differences of a node's record from its "accepted", those with a risk first, and the other entries.
 func compare(n *topology.Node, record []Entry) (differences Differences, unchanged []Entry) {
 	accepted := sourceOf(n).Accepted
 	before := map[string]string{}
 	for key, value := range accepted.Values {
 		before[key] = value
-		isVerbatim := value == Any || accepted.Version > 1 && serverconfig.IsFieldKey(key)
+		recorded := recordedValue(key, value)
+		isVerbatim := value == Any || isDigest(value) || isDigest(recorded) || serverconfig.IsFieldKey(key)
 		if !isVerbatim {
-			before[key] = recordedValue(key, value)
+			before[key] = recorded
 		}
 	}
 	for _, e := range record {
 		switch old, wasThere := before[e.Key]; {
 		case !wasThere:
 			differences = append(differences, Difference{Key: e.Key, Change: Added, Place: e.Place, New: e.Proposed})
-		case e.matches(old):
+		case e.matches(old), e.matches(digest(old)):
 			unchanged = append(unchanged, e)
 		default:
 			differences = append(differences, Difference{
@@ -93,6 +102,7 @@ func compare(n *topology.Node, record []Entry) (differences Differences, unchang
 	indent := indentOf(accepted)
 	for i := range differences {
 		d := &differences[i]
+		d.explain(FileOf(n))
 		d.Nodes = []string{n.Name}
 		d.Record = fileAndLine(accepted.At)
 		d.isRecordEmpty = len(accepted.Values) == 0
@@ -103,7 +113,9 @@ func compare(n *topology.Node, record []Entry) (differences Differences, unchang
 			d.Paste = indent + YAMLEntry(d.Key, d.New)
 		}
 	}
-	slices.SortFunc(differences, func(a, b Difference) int { return cmp.Compare(a.Key, b.Key) })
+	slices.SortFunc(differences, func(a, b Difference) int {
+		return cmp.Or(min(len(b.Risk), 1)-min(len(a.Risk), 1), cmp.Compare(a.Key, b.Key))
+	})
 	return differences, unchanged
 }
 
@@ -163,6 +175,7 @@ func (all Differences) Explain(err error) error {
 
 // Edits says which lines of the lab file accept the differences. Those lines must be printed as they are.
 func (all Differences) Edits() string {
+	all = slices.SortedStableFunc(slices.Values(all), func(a, b Difference) int { return cmp.Compare(a.Key, b.Key) })
 	var headings []string
 	deleted := map[string]string{}
 	pasted := map[string]string{}

@@ -1,8 +1,6 @@
 package labconfig
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -23,19 +21,16 @@ func recordedField(field *serverconfig.Field, value string) string {
 	}
 	isReadable := field.Kind == serverconfig.PlainField || isHarmlessText(field.Name, value)
 	switch {
-	case isSwitch(value):
+	case isSwitch(value), value == "":
 		return strings.ToLower(value)
-	case value == "":
-		return ""
 	case field.Kind == serverconfig.ReferenceField:
-	case config.Shown() != config:
+	case config.Shown() != config && field.Kind == serverconfig.TextField:
 		return present
+	case config.Shown() != config: // it only looks like a secret, as the path of a volume may
 	case isReadable && value != Any && len(value) <= maxRecordedBytes:
 		return value
 	}
-	const digestBytes = 8
-	digest := sha256.Sum256([]byte(value))
-	return fmt.Sprintf("sha256:%x", digest[:digestBytes])
+	return digest(value)
 }
 
 var (

@@ -1,77 +1,66 @@
 package labconfig
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
 )
 
 // maxRecordedBytes is the length above which a record has the digest of a value, because a lab file's size is limited.
 const maxRecordedBytes = 4096
 
-// form says how a record holds the value of a key.
-type form int
-
-const (
-	unlisted form = iota // by value, but only if the key is unchecked on brokerlab's broker
-	byValue
-	asPresent
-	textAsPresent // numbers and switches by value
-)
-
 var (
-	byValueKey      = regexp.MustCompile(`\Aauto\.create\.topics\.enable\z|connections\.max\.(idle|reauth)\.ms\z|ssl\.\w+store\.type\z`)
-	vendorAccessKey = regexp.MustCompile(`\A(ldap|opa|confluent\.metadata)\.|authoriz|\Alistener\.name\.[^.]+\.authentication\.`)
-	number          = regexp.MustCompile(`\A-?\d+(\.\d+)?\z`)
+	number = regexp.MustCompile(`\A-?\d+(\.\d+)?\z`)
+	// storeKey matches the settings of a store that are no part of it.
+	storeKey = regexp.MustCompile(`\.(location|filename|type)\z`)
 )
-
-func formOf(key string) form {
-	switch keyclass.Of(key) {
-	case keyclass.Listeners, keyclass.Access, keyclass.Limits, keyclass.Hosts, keyclass.NodeID, keyclass.Quorum,
-		keyclass.Replicas:
-		return byValue
-	case keyclass.Features, keyclass.Tuning:
-		if byValueKey.MatchString(key) {
-			return byValue
-		}
-	case keyclass.Stores, keyclass.Secrets:
-		if byValueKey.MatchString(key) {
-			return byValue
-		}
-		return asPresent
-	case keyclass.OAuth, keyclass.Kerberos:
-		return textAsPresent
-	case keyclass.VendorSettings, keyclass.Unknown:
-		if vendorAccessKey.MatchString(key) || byValueKey.MatchString(key) {
-			return textAsPresent
-		}
-	default:
-	}
-	return unlisted
-}
 
 // recordedValue returns a value in the form in which a record holds and compares it.
 func recordedValue(key, value string) string {
 	value = javaprops.Trim(value)
-	switch form := formOf(key); {
+	subject := keyclass.Of(key)
+	namesClasses := subject == keyclass.Plugins || subject == keyclass.AccessPlugins
+	isFreeText := subject == keyclass.Unknown || subject.Class() == keyclass.External && !namesClasses
+	const typo = 2 // edits
+	meant := serverconfig.MeantKey(key)
+	_, name, _ := kafkaconfig.SplitListener(key)
+	judged := cmp.Or(textfmt.NearestFold(name, []string{meant}, typo), key) // any unknown ssl key looks like a secret
+	switch {
 	case value == "":
 		return ""
-	case form == textAsPresent && isSwitch(value): // whatever its name, as with accessTokenIsJwt
-	case form == asPresent, form == textAsPresent && !number.MatchString(value), mayHoldSecret(key, value):
+	case isFreeText && isSwitch(value): // whatever its name, as with accessTokenIsJwt
+	case isSecret(key), isSecret(meant), mayHoldSecret(judged, value):
 		return present
+	case isFreeText && !isHarmlessText(key, value):
+		return digest(canonical(key, value))
 	}
-	value = canonical(key, value)
-	if len(value) > maxRecordedBytes {
-		return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(value)))
+	if value = canonical(key, value); len(value) > maxRecordedBytes {
+		return digest(value)
 	}
 	return value
+}
+
+func isSecret(key string) bool {
+	subject := keyclass.Of(key)
+	return subject == keyclass.Secrets || subject == keyclass.Stores && !storeKey.MatchString(key)
+}
+
+func isDigest(value string) bool { return strings.HasPrefix(value, "sha256:") }
+
+func digest(value string) string {
+	const digestBytes = 8
+	sum := sha256.Sum256([]byte(value))
+	return fmt.Sprintf("sha256:%x", sum[:digestBytes])
 }
 
 func isSwitch(value string) bool {
@@ -88,7 +77,7 @@ var listenerEntry = regexp.MustCompile(`\A[\w-]+:(//[^=@\s]*:\d+|\s*(?i:(SASL_)?
 // mayHoldSecret reports whether output hides a value. A listener named PASSWORD is no reason for that.
 func mayHoldSecret(key, value string) bool {
 	isOther := func(entry string) bool { return !listenerEntry.MatchString(entry) }
-	listsListeners := formOf(key) == byValue && !slices.ContainsFunc(kafkaconfig.SplitList(value), isOther)
+	listsListeners := slices.Contains([]keyclass.Subject{keyclass.Listeners, keyclass.Hosts}, keyclass.Of(key)) && !slices.ContainsFunc(kafkaconfig.SplitList(value), isOther)
 	config := configset.Config{Key: key, Value: value}
 	_, known := kafkaconfig.Resolve(key)
 	if _, name, hasPrefix := kafkaconfig.SplitListener(key); hasPrefix && !known {

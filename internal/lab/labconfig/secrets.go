@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -55,7 +56,7 @@ func isPluginText(key, value string) bool {
 		return false
 	}
 	if _, isKafkas := kafkaconfig.Resolve(key); isKafkas {
-		return formOf(key) == textAsPresent
+		return keyclass.Of(key) == keyclass.OAuth || keyclass.Of(key) == keyclass.Kerberos
 	}
 	_, name, _ := kafkaconfig.SplitListener(key)
 	isOfMechanism := strings.HasPrefix(name, "plain.") || strings.HasPrefix(name, "scram-sha-")

@@ -1,7 +1,6 @@
 package labconfig
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,7 +22,6 @@ type Untested struct {
 	// UnreadBrokers are the brokers of the files that no node has as its config-service.
 	UnreadBrokers []string `json:"unreadBrokers,omitempty"`
 
-	firstVersionAt     string   // the place of an "accepted" of the first version, or ""
 	subjects           []string // for the note
 	uncheckedUnapplied unappliedLists
 	uncheckedReplaced  Replacements
@@ -47,12 +45,12 @@ func FindUntested(lab *topology.Lab) Untested {
 	}
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
-		isRecorded := u.addRecord(n)
-		u.addUnapplied(lab, n, isRecorded)
+		u.addRecord(n)
+		u.addUnapplied(lab, n)
 		local := localOf(n)
 		for _, r := range local.Replaced {
 			isMistake := slices.Contains(local.Mistakes, r.Key)
-			if !isRecorded(r.Key) || isMistake {
+			if !isRecorded(n, r.Key) || isMistake {
 				u.uncheckedReplaced = appendNew(u.uncheckedReplaced, Replacements{r})
 			}
 			if isMistake {
@@ -72,35 +70,27 @@ func FindUntested(lab *topology.Lab) Untested {
 
 func (u *Untested) addSubject(subject string) { u.subjects = appendNew(u.subjects, []string{subject}) }
 
-// addRecord compares a node's config-file with its "accepted". The result reports whether that comparison answers for a
-// key: the key's value or absence is then either accepted, or unchecked as a difference.
-func (u *Untested) addRecord(n *topology.Node) (isRecorded func(key string) bool) {
+// addRecord compares a node's config-file with its "accepted", if it has one.
+func (u *Untested) addRecord(n *topology.Node) {
 	if sourceOf(n).Accepted == nil {
-		return func(string) bool { return false }
+		return
 	}
-	isFirstVersion := sourceOf(n).Accepted.Version == 1
-	if isFirstVersion {
-		u.firstVersionAt = cmp.Or(u.firstVersionAt, fileAndLine(sourceOf(n).Accepted.At))
-	}
-	record := Record(n)
-	differences, unchanged := compare(n, record)
+	differences, unchanged := compare(n, Record(n))
 	for i := range differences {
 		u.Differences = u.Differences.with(differences[i])
 	}
 	for _, e := range unchanged {
 		u.Accepted = appendNew(u.Accepted, []FileKey{{Key: e.Key, Place: e.Place}})
 	}
-	return func(key string) bool {
-		if isFirstVersion && FileOf(n).WhyDefaulted(key) != "" { // its "any" was written for a value that the lab applied
-			return false
-		}
-		_, isOverridden := sourceOf(n).Overrides[key]
-		hasEntry := slices.ContainsFunc(record, func(e Entry) bool { return e.Key == key })
-		return !isOverridden && (hasEntry || formOf(key) != unlisted)
-	}
 }
 
-func (u *Untested) addUnapplied(lab *topology.Lab, n *topology.Node, isRecorded func(key string) bool) {
+// isRecorded reports whether "accepted" answers for a key: its value is then accepted, harmless, or a difference.
+func isRecorded(n *topology.Node, key string) bool {
+	_, isOverridden := sourceOf(n).Overrides[key]
+	return sourceOf(n).Accepted != nil && !isOverridden
+}
+
+func (u *Untested) addUnapplied(lab *topology.Lab, n *topology.Node) {
 	reasons := reasonsToList(lab, n)
 	if len(reasons) == 0 {
 		return
@@ -115,7 +105,7 @@ func (u *Untested) addUnapplied(lab *topology.Lab, n *topology.Node, isRecorded 
 		} else {
 			u.overrides.add(why, key, place)
 		}
-		if !isRecorded(key) {
+		if !isRecorded(n, key) {
 			u.uncheckedUnapplied.add(why, key, place)
 		}
 	}
@@ -133,10 +123,10 @@ func (u *Untested) addDeployment(n *topology.Node) {
 		serverconfig.QuotasKey: "add a quota step",
 	}
 	file := FileOf(n)
-	stated := file.Deployment()
+	stated := file.Fields()
 	for _, key := range slices.Sorted(maps.Keys(remedies)) {
 		if s, isStated := stated[key]; isStated {
-			add(key, s.Where, "not applied by a lab; "+remedies[key])
+			add(strings.TrimSuffix(strings.TrimPrefix(key, "spec.kafka."), ".type"), s.Where, "not applied by a lab; "+remedies[key])
 		}
 	}
 	if version := file.Release.Version; version != "" && !strings.HasPrefix(n.Version+".", version+".") {
@@ -180,28 +170,14 @@ func (u *Untested) WarningsBesideNote(ofCheck []string) []string {
 	return slices.Concat(ofCheck, affecting, others)
 }
 
-// Notes sums the lists up, without the differences, and says how to upgrade an "accepted" of the first version.
+// Notes sums the lists up in one note, without the differences. There is none if the lists are empty.
 func (u *Untested) Notes() []string {
-	var notes []string
-	if summary := u.summary(); summary != "" {
-		notes = append(notes, summary)
-	}
-	if u.firstVersionAt != "" {
-		notes = append(notes, u.firstVersionAt+": this accepted does not notice a new listener, published ports, "+
-			"most of Strimzi's listener fields, data directories or retention. "+
-			"Add accepted-version: 2 beside it, and the next run prints the lines to paste.")
-	}
-	return notes
-}
-
-// summary returns "" if the lists are empty.
-func (u *Untested) summary() string {
 	subjects := slices.Clone(u.subjects)
 	if len(u.UnreadBrokers) > 0 {
 		subjects = append(subjects, "its other brokers ("+strings.Join(u.UnreadBrokers, ", ")+")")
 	}
 	if len(subjects)+len(u.NotApplied)+len(u.Accepted) == 0 {
-		return ""
+		return nil
 	}
 	note := fmt.Sprintf("values of the config-file: %d replaced, %d not applied, %d accepted "+
 		"(lab validate --format json lists them).",
@@ -209,5 +185,5 @@ func (u *Untested) summary() string {
 	if len(subjects) > 0 {
 		note += " The lab does not reproduce: " + strings.Join(subjects, ", ") + "."
 	}
-	return note
+	return []string{note}
 }

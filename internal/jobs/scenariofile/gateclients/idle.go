@@ -40,7 +40,7 @@ func FindIdle(lab *topology.Lab) IdleListeners {
 	var examined []*topology.Node
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
-		isGate := labconfig.FileOf(n) != nil && n.ConfigSource.Accepted != nil && n.ConfigSource.Accepted.Version > 1
+		isGate := labconfig.FileOf(n) != nil && n.ConfigSource.Accepted != nil
 		if !isGate || slices.ContainsFunc(examined, func(other *topology.Node) bool { return haveSameFile(n, other) }) {
 			continue
 		}

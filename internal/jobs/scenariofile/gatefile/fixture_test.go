@@ -121,7 +121,6 @@ func (g *gate) record() string {
 func (g *gate) removeAccepted() {
 	g.t.Helper()
 	g.replace(g.record(), "")
-	g.replace("    accepted-version: 2\n", "")
 }
 
 func (g *gate) override(config map[string]string) {

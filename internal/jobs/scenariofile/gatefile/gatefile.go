@@ -95,7 +95,7 @@ func (d *draft) notes(config *serverconfig.Config, file *serverconfig.File) []st
 			notes = append(notes, fmt.Sprintf("%s: %s: the lab has the default, because %s", e.Place, e.Key, why))
 		}
 	}
-	if _, hasCount := file.Deployment()[serverconfig.BrokersKey]; file.IsStrimzi() && !hasCount {
+	if _, hasCount := file.Fields()[serverconfig.BrokersKey]; file.IsStrimzi() && !hasCount {
 		notes = append(notes, "the number of brokers is not recorded: the file has no replicas or KafkaNodePool that could be read")
 	}
 	for _, c := range d.config {

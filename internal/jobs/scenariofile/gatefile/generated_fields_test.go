@@ -52,6 +52,8 @@ func deploymentFields() map[string][]drawnField {
 		harmless("perPodService", "labels", "{a: b}", "{a: c}"),
 	}
 	compose := []drawnField{
+		field("service", "volumes", `["./data:/var/lib/kafka/data", "./password:/run/pin"]`, `["./data:/data", "./password:/run/pin"]`),
+		field("service", "mem_limit", "8g", "9g"),
 		field("service", "ports", `["127.0.0.1:9094:9094"]`, `["9094:9094"]`),
 		field("service", "hostname", "kafka1", "token.invalid"),
 		field("service", "container_name", "kafka1", "broker"),

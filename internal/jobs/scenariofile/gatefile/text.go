@@ -41,8 +41,7 @@ func (d *draft) writeNode(line printer) {
 	for _, key := range d.stores {
 		line(`      %s: "" # selects the lab's store, which matches its clients`, textfmt.YAMLQuote(key))
 	}
-	line("    accepted-version: 2")
-	line("    # The file's values that a lab cannot fully test. A change needs your review, except behind \"present\".")
+	line("    # The file's values. A change needs your review, except behind \"present\".")
 	if len(d.record) == 0 {
 		line("    accepted: {}")
 		return

@@ -5,7 +5,7 @@ import "slices"
 // checkDeployment finds what an operator, a JVM or an image's release of Kafka refuses. No target of a lab shows that.
 func (c *checker) checkDeployment() {
 	for _, j := range c.file.Joined() { // the rest of such a value is not compared
-		if !c.isFirstVersion() && c.isFromFile(j.Key) {
+		if c.isFromFile(j.Key) {
 			c.add(Mistake{Key: j.Key, Place: j.Where, Text: j.Why})
 		}
 	}
@@ -16,13 +16,7 @@ func (c *checker) checkDeployment() {
 		c.add(Mistake{Key: r.Key, Place: r.Where, Text: r.Why})
 	}
 	c.checkMissingRoles()
-}
-
-// isFirstVersion reports whether the node is a gate of the first version, which must keep its result for a file that
-// works.
-func (c *checker) isFirstVersion() bool {
-	accepted := c.node.ConfigSource.Accepted
-	return accepted != nil && accepted.Version == 1
+	c.checkPorts()
 }
 
 // checkMissingRoles finds a container of Kafka 4 that is not configured for KRaft.
@@ -31,12 +25,11 @@ func (c *checker) checkMissingRoles() {
 	if hasRoles {
 		return
 	}
-	isLatest := c.file.HasLatestImage() && !c.isFirstVersion() // the image may have been pulled long ago
 	why := "the image has Kafka " + c.file.Release.Version
-	if isLatest {
+	if c.file.HasLatestImage() {
 		why = "the image has no version, so it is the latest Kafka"
 	}
-	if isLatest || c.file.IsImageOfKafka4() {
+	if c.file.HasLatestImage() || c.file.IsImageOfKafka4() {
 		c.add(Mistake{
 			Key: rolesKey, Place: c.file.Release.Place(), Override: emptied(rolesKey),
 			Text: "Kafka would not start: " + why + ", which needs this config and has no ZooKeeper mode",

@@ -82,7 +82,7 @@ func Find(lab *topology.Lab) List {
 		c.checkRoles()
 		c.checkValues()
 		c.checkBounds()
-		c.checkOffsetsTopic()
+		c.checkReplicas()
 		c.checkLockout()
 		for _, m := range c.found {
 			isSame := func(other Mistake) bool { return other.Unchecked == m.Unchecked && other.String() == m.String() }

@@ -3,12 +3,12 @@ package mistakes
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
-	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // number returns the value or Kafka's default of a key that has one.
@@ -58,39 +58,27 @@ func (c *checker) refuseTogether(why string, keys ...string) {
 	c.refuse(keys[0], why, override)
 }
 
-// checkOffsetsTopic finds more replicas of __consumer_offsets than the file has brokers.
-func (c *checker) checkOffsetsTopic() {
-	const key = "offsets.topic.replication.factor"
-	replicas, isKnown := c.number(key)
-	brokers, place := c.countBrokers()
-	if !isKnown || brokers == 0 || replicas <= int64(brokers) {
-		return
+// checkReplicas finds more replicas than the file has brokers. Of Kafka's defaults, it judges only that of
+// __consumer_offsets: a cluster without transactions or share groups works with the others.
+func (c *checker) checkReplicas() {
+	const offsetsKey = "offsets.topic.replication.factor"
+	brokers, countPlace := c.file.CountBrokers()
+	harms := map[string]string{
+		offsetsKey:                   "no consumer group would work",
+		"default.replication.factor": "no topic could be created with the default",
+		"transaction.state.log.replication.factor":         "no transaction could start",
+		"share.coordinator.state.topic.replication.factor": "no share group would work",
 	}
-	subject := strconv.FormatInt(replicas, 10)
-	switch {
-	case c.values[key] != "":
-		place = c.place(key)
-	case c.file.HasKafkaDefaults():
-		subject = "Kafka's default of " + subject
-	default:
-		return
+	for _, key := range slices.Sorted(maps.Keys(harms)) {
+		replicas, isKnown := c.number(key)
+		subject, place := strconv.FormatInt(replicas, 10), c.place(key)
+		if c.values[key] == "" {
+			subject, place = "Kafka's default of "+subject, countPlace
+			isKnown = isKnown && key == offsetsKey && c.file.HasKafkaDefaults()
+		}
+		if isKnown && brokers > 0 && replicas > int64(brokers) {
+			text := fmt.Sprintf("%s: %s is more than the file's %s", harms[key], subject, textfmt.Plural(brokers, "broker"))
+			c.add(Mistake{Key: key, Place: place, Text: text, Override: map[string]string{key: "1"}})
+		}
 	}
-	text := fmt.Sprintf("no consumer group would work: %s is more than the file's %s, so Kafka cannot create __consumer_offsets",
-		subject, textfmt.Plural(brokers, "broker"))
-	c.add(Mistake{Key: key, Place: place, Text: text, Override: map[string]string{key: "1"}})
-}
-
-// countBrokers returns the number of brokers in the file's cluster and the place that shows it, or 0 if it is not known.
-func (c *checker) countBrokers() (count int, place string) {
-	if stated, isStated := c.file.Deployment()[serverconfig.BrokersKey]; isStated {
-		count, _ = strconv.Atoi(stated.Value) // it is always a number
-		return count, stated.Where
-	}
-	voters, _ := c.voterIDs()
-	id, hasID := c.nodeID()
-	isLoneVoter := hasID && slices.Equal(voters, []int{id}) && c.isController()
-	if isLoneVoter && len(c.file.Services) <= 1 {
-		return 1, c.place(votersKey)
-	}
-	return 0, ""
 }

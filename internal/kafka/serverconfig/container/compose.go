@@ -49,7 +49,7 @@ type Service struct {
 	Memory, Descriptors Variable
 	Replicas            Variable // the number of a Compose service's containers
 
-	// Network has the fields that decide how clients reach a Compose service, by their paths, such as ports or
+	// Network has the fields that a gate records of a Compose service, by their paths, such as ports, volumes or
 	// networks.backend.aliases. A list has commas between its items.
 	Network map[string]Variable
 }

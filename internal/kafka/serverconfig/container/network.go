@@ -24,6 +24,11 @@ func (p *project) addNetwork(s *Service, fields any) {
 		add(field, listText(service[field]))
 	}
 	add("ports", portsText(service["ports"]))
+	add("volumes", volumesText(service["volumes"]))
+	add("tmpfs", listText(service["tmpfs"]))
+	if s.Memory.Value != "" {
+		s.Network["memory"] = s.Memory
+	}
 	networks, _ := service["networks"].(map[string]any) // compose-go has converted a list
 	add("networks", strings.Join(slices.Sorted(maps.Keys(networks)), ","))
 	for name, network := range networks {
@@ -71,6 +76,22 @@ func portsText(value any) string {
 	}
 	slices.Sort(texts)
 	return strings.Join(texts, ",")
+}
+
+// volumesText returns the sorted volumes in the short syntax.
+func volumesText(value any) string {
+	var texts []any
+	volumes, _ := value.([]any)
+	for _, volume := range volumes {
+		if long, isLong := volume.(map[string]any); isLong {
+			volume = cmp.Or(listText(long["source"]), listText(long["type"])) + ":" + listText(long["target"])
+			if long["read_only"] == true {
+				volume = fmt.Sprint(volume, ":ro")
+			}
+		}
+		texts = append(texts, volume)
+	}
+	return listText(texts)
 }
 
 func countLeadingEmpty(texts []string) int {

@@ -26,19 +26,26 @@ func releasedGate(t *testing.T, format string) (g *gate, config string) {
 	return g, string(read("config"))
 }
 
-func TestAReleasedGatePassesWithANoteAndCanBeUpgraded(t *testing.T) {
+// upgrade pastes what the first run of a released gate prints.
+func (g *gate) upgrade(format string) {
+	g.t.Helper()
+	g.accept(g.plan().Untested.Differences.Edits())
+	if format == "compose" { // its image has no tag, and so is the latest Kafka
+		g.override(map[string]string{"process.roles": ""})
+	}
+	g.expectNothingUnchecked()
+}
+
+func TestAReleasedGatePassesAfterOnePasteWhateverItsVersion(t *testing.T) {
 	t.Parallel()
-	for _, format := range []string{"properties", "compose", "strimzi"} {
+	for format, version := range map[string]string{"properties": "", "compose": "1", "strimzi": "2"} {
 		g, _ := releasedGate(t, format)
-		if output := g.run(0); strings.Count(output, "accepted-version") != 1 {
-			t.Errorf("%s: output = %s, want one note on the version", format, output)
+		if version != "" {
+			g.replace("    accepted:\n", "    accepted-version: "+version+"\n    accepted:\n")
 		}
-		g.replace("    accepted:\n", "    accepted-version: 2\n    accepted:\n")
-		g.accept(g.run(2))
-		if format == "compose" { // its image has no tag, which only the second version judges
-			g.override(map[string]string{"process.roles": ""})
-		}
-		g.expectNothingUnchecked()
+		g.run(2)
+		g.upgrade(format)
+		g.run(0)
 	}
 }
 
@@ -53,7 +60,6 @@ func TestAReleasedGateStillStopsItsChanges(t *testing.T) {
 		{"compose", "HOURS: 168", "HOURS: ${HOURS}"},
 		{"compose", "${LIMIT:-500}", "${LIMIT:-50}"},
 		{"compose", "${RACK_HOST}", "${RACK_HOST:-localhost}"},
-		{"compose", "${CODEC}", "${CODEK}"},
 		{"compose", "OUT:PLAINTEXT", "OUT:SSL"},
 		{"strimzi", "nodePort: 32100", "nodePort: 32101"},
 		{"strimzi", "advertisedHost: k.invalid", "advertisedHost: localhost"},
@@ -62,6 +68,7 @@ func TestAReleasedGateStillStopsItsChanges(t *testing.T) {
 		{"strimzi", "replicas: 3", "replicas: 4"},
 	} {
 		g, config := releasedGate(t, c.format)
+		g.upgrade(c.format)
 		g.write("config", strings.Replace(config, c.old, c.replacement, 1))
 		if p, err := g.tryPlan(); err == nil && len(p.Unchecked) == 0 {
 			t.Errorf("%s: nothing is unchecked after %q became %q", c.format, c.old, c.replacement)

@@ -1,0 +1,74 @@
+package labconfig
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strconv"
+
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+)
+
+// Risk is the harm that a change of a key can do. The values appear in JSON.
+type Risk string
+
+// The risks.
+const (
+	toAccess  Risk = "can lock clients out or widen access"
+	toClients Risk = "can lock clients out"
+	toData    Risk = "can lose data"
+)
+
+// These patterns classify the fields of a deployment, and the keys whose subject is too wide.
+var (
+	dataKey   = regexp.MustCompile(`retention|cleanup\.policy|unclean|delete\.topic|log\.flush|\.(volumes|tmpfs|storage)\b|\Abrokers\z`)
+	accessKey = regexp.MustCompile(`\A(plain-users|ldap\.|opa\.|spec\.kafka\.listeners\.|service\.(ports|network))|authoriz`)
+	boundKey  = regexp.MustCompile(`\b(max|min)\b|\Assl\.|\.ssl\.`)
+)
+
+func riskOf(key string) Risk {
+	switch subject := keyclass.Of(key); {
+	case dataKey.MatchString(key):
+		return toData
+	case accessKey.MatchString(key):
+		return toAccess
+	case serverconfig.IsFieldKey(key), subject == keyclass.Tuning && boundKey.MatchString(key):
+		return toClients
+	default:
+		return map[keyclass.Subject]Risk{
+			keyclass.Listeners: toAccess, keyclass.Access: toAccess, keyclass.AccessPlugins: toAccess, keyclass.Stores: toAccess,
+			keyclass.Secrets: toAccess, keyclass.OAuth: toAccess, keyclass.Kerberos: toAccess,
+			keyclass.Hosts: toClients, keyclass.Limits: toClients, keyclass.LimitSettings: toClients, keyclass.Features: toClients,
+			keyclass.InterBroker: toClients, keyclass.Quorum: toClients, keyclass.ZooKeeper: toClients,
+			keyclass.Directories: toData, keyclass.Replicas: toData, keyclass.NodeID: toData, keyclass.TieredStorage: toData,
+		}[subject]
+	}
+}
+
+// explain adds what helps to review a difference of a file.
+func (d *Difference) explain(file *serverconfig.File) {
+	if d.Change != Removed && !serverconfig.IsFieldKey(d.Key) {
+		d.Nearest = serverconfig.MeantKey(d.Key)
+	}
+	d.Risk = cmp.Or(riskOf(d.Key), riskOf(d.Nearest))
+	config, isKafkas := kafkaconfig.Resolve(d.Key)
+	general, hasGeneral := file.Settings[config.Name]
+	switch {
+	case d.Nearest != "":
+		d.hint = "Kafka does not know this key; the nearest is " + d.Nearest
+	case d.Change != Removed || !isKafkas:
+	case hasGeneral: // the key was a listener's
+		d.Default = new(recordedValue(config.Name, general.Value))
+		d.hint = fmt.Sprintf("%s now applies, with %q", config.Name, *d.Default)
+	case config.Default != nil:
+		d.Default = config.Default
+		d.hint = fmt.Sprintf("Kafka's default is %q", *d.Default)
+		replicas, _ := strconv.Atoi(*d.Default)
+		if brokers, _ := file.CountBrokers(); keyclass.Of(d.Key) == keyclass.Replicas && brokers > 0 && replicas > brokers {
+			d.hint += ", which is more than the file's " + textfmt.Plural(brokers, "broker")
+		}
+	}
+}
