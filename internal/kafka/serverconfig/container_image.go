@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -255,7 +256,10 @@ func (m *image) hostPath(path string) string {
 func (m *image) useHostPaths() {
 	for key, s := range m.Settings {
 		if strings.HasSuffix(key, "store.location") {
-			s.Value = m.hostPath(javaprops.Trim(s.Value))
+			s.Value, s.InContainer = m.hostPath(javaprops.Trim(s.Value)), s.Value
+			if s.IsImageDefault { // Bitnami's directory depends on the files of this machine
+				s.InContainer = filepath.Base(s.Value)
+			}
 			m.Settings[key] = s
 		}
 	}

@@ -55,13 +55,18 @@ func (f *File) Fields() map[string]*Field {
 	for key, s := range f.Settings {
 		if listener, name, _ := kafkaconfig.SplitListener(key); name == "plain.sasl.jaas.config" {
 			names := container.Placeholder
-			if modules, err := jaas.Parse(cmp.Or(s.Template, s.Value)); err == nil {
+			if modules, err := jaas.Parse(withoutBareVariables(cmp.Or(s.Template, s.Value))); err == nil {
 				names = strings.Join(slices.Sorted(maps.Keys(jaas.PlainUsers(modules))), ",")
 			}
 			all[strings.TrimSuffix("plain-users."+listener, ".")] = &Field{Setting: Setting{Value: names, Where: s.Where}}
 		}
 	}
 	return all
+}
+
+// withoutBareVariables makes a JAAS config parse, whose passwords or further options are variables without quotes.
+func withoutBareVariables(config string) string {
+	return strings.NewReplacer("="+container.Placeholder, "=x", " "+container.Placeholder, "").Replace(config)
 }
 
 var fieldKey = regexp.MustCompile(`\A((service|spec\.kafka|KafkaNodePool)\.|plain-users|(heap|nofile|brokers)\z)`)
@@ -96,7 +101,7 @@ var (
 	// configField is among the settings, as Kafka's config.
 	configField = regexp.MustCompile(anyPath(`name|port|tls|superUsers|authorizerClass`,
 		`configuration\.(maxConnections|maxConnectionCreationRate)`))
-	plainField = regexp.MustCompile(anyPath(`(authentication\.)?type`, `resources\.limits\.memory|jvmOptions\.-Xmx|quotas\.(type|excludedPrincipals)`,
+	plainField = regexp.MustCompile(anyPath(`(authentication\.)?type`, `resources\.limits\.memory|roles|jvmOptions\.-Xmx|quotas\.(type|excludedPrincipals)`,
 		`storage\.(volumes\.\d+\.)?(type|size|sizeLimit|class|kraftMetadata)`,
 		`configuration\.(class|externalTrafficPolicy|loadBalancerSourceRanges|ipFamilyPolicy|ipFamilies)`,
 		`configuration\.(preferredNodePortAddressType|hostTemplate|advertised(Host|Port)Template)`,
@@ -141,6 +146,7 @@ func strimziFields(name, text string, resource yaml.Node) map[string]*Field {
 	for _, pool := range lenient.poolsOf(text, resource) {
 		prefix := poolPrefix + lenient.get(*pool, "metadata", "name").Value + "."
 		r.readSizes(prefix, lenient.get(*pool, "spec"))
+		r.read(prefix, "roles", r.get(*pool, "spec", "roles"))
 		r.read(prefix, "jvmOptions.-Xmx", r.get(*pool, "spec", "jvmOptions", "-Xmx")) // pools may differ
 		prefix += "template."
 		template := lenient.get(*pool, "spec", "template")

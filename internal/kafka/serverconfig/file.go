@@ -55,7 +55,8 @@ type Setting struct {
 	Line    int
 	Unknown string // why the value is not known, or ""
 	// Template is Value with its variables not replaced: see [container.Variable].
-	Template string
+	Template    string
+	InContainer string // the path of a store as its container has it; Value is the host's
 
 	IsImageDefault bool // no variable sets it: it is a default of Bitnami's image
 	FromDotEnv     bool // the value, or a part of it, is from a Compose project's .env

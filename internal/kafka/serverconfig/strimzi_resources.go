@@ -59,23 +59,23 @@ func sameLimit(a, b Limit, differ error) Limit {
 	return a
 }
 
-// brokerPools returns the specs of the [strimzi.poolsOf] a Kafka resource.
+// brokerPools returns the specs of those [strimzi.poolsOf] a Kafka resource that have brokers.
 func (s *strimzi) brokerPools(text string, resource yaml.Node) (specs []yaml.Node) {
 	for _, pool := range s.poolsOf(text, resource) {
-		specs = append(specs, s.get(*pool, "spec"))
+		roles := s.get(*pool, "spec", "roles").Content
+		if onlyControllers := len(roles) == 1 && roles[0].Value == "controller"; !onlyControllers {
+			specs = append(specs, s.get(*pool, "spec"))
+		}
 	}
 	return specs
 }
 
-// poolsOf returns the node pools that have the brokers of a Kafka resource, or may have them because of a placeholder.
+// poolsOf returns the node pools that belong to a Kafka resource, or may because of a placeholder.
 func (s *strimzi) poolsOf(text string, resource yaml.Node) (pools []*yaml.Node) {
 	cluster := s.get(resource, "metadata", "name").Value
 	for _, pool := range s.find(text, poolKind, "KafkaNodePool") {
 		label := s.get(*pool, "metadata", "labels", "strimzi.io/cluster").Value
-		belongs := label == cluster || anyPlaceholder.MatchString(label+cluster)
-		roles := s.get(*pool, "spec", "roles").Content
-		onlyControllers := len(roles) == 1 && roles[0].Value == "controller"
-		if belongs && !onlyControllers {
+		if label == cluster || anyPlaceholder.MatchString(label+cluster) {
 			pools = append(pools, pool)
 		}
 	}

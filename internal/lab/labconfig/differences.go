@@ -102,7 +102,7 @@ func compare(n *topology.Node, record []Entry) (differences Differences, unchang
 	indent := indentOf(accepted)
 	for i := range differences {
 		d := &differences[i]
-		d.explain(FileOf(n))
+		explain(d, FileOf(n))
 		d.Nodes = []string{n.Name}
 		d.Record = fileAndLine(accepted.At)
 		d.isRecordEmpty = len(accepted.Values) == 0

@@ -40,7 +40,7 @@ func FileOf(n *topology.Node) *serverconfig.File {
 // leftOut matches the only keys that a record lacks: tuning that cannot keep a client out.
 var leftOut = regexp.MustCompile(`\A(num\.(io|network|replica\.alter\.log\.dirs)\.threads|num\.replica\.fetchers|` +
 	`num\.recovery\.threads\.per\.data\.dir|(background|log\.cleaner|group\.coordinator)\.threads|` +
-	`(replica\.)?socket\.(send|receive)\.buffer\.bytes|queued\.max\.requests|replica\.fetch\.max\.bytes|inter\.broker\.protocol\.version)\z`)
+	`(socket\.send|(replica\.)?socket\.receive)\.buffer\.bytes|queued\.max\.requests|replica\.fetch\.max\.bytes|inter\.broker\.protocol\.version)\z`)
 
 // Record returns the entries that belong under "accepted" of a node, sorted by key. A key that is left out has one
 // only if it is there already. The result does not depend on the target or on overrides.
@@ -49,7 +49,7 @@ func Record(n *topology.Node) []Entry {
 	entries := waivers(n)
 	for key, s := range file.Settings {
 		if !leftOut.MatchString(key) || isUnderAccepted(n, key) {
-			entries[key] = newEntry(key, s, func(value string) string { return recordedValue(key, value) })
+			entries[recordedKey(key)] = newEntry(recordedKey(key), s, func(value string) string { return recordedValue(key, value) })
 		}
 	}
 	for key, field := range file.Fields() {
@@ -60,7 +60,7 @@ func Record(n *topology.Node) []Entry {
 
 // newEntry makes the entry of a setting. recorded gives a value the form in which it is stored.
 func newEntry(key string, s serverconfig.Setting, recorded func(value string) string) Entry {
-	e := Entry{Key: key, Value: recorded(s.Value), Place: s.Where, withoutDotEnv: Any}
+	e := Entry{Key: key, Value: recorded(cmp.Or(s.InContainer, s.Value)), Place: s.Where, withoutDotEnv: Any}
 	if s.Template != "" {
 		e.withoutDotEnv = recorded(s.Template)
 	}

@@ -1,14 +1,12 @@
 package labconfig
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
@@ -23,23 +21,39 @@ var (
 	number = regexp.MustCompile(`\A-?\d+(\.\d+)?\z`)
 	// storeKey matches the settings of a store that are no part of it.
 	storeKey = regexp.MustCompile(`\.(location|filename|type)\z`)
+	// secretName matches the names of secrets that [configset.Config.Shown] does not know.
+	secretName = regexp.MustCompile(`(\A|[._])(pass|pwd?|pin)\z|\Auser_`)
+	// securityWord matches the words for which that hides any unknown key.
+	securityWord = regexp.MustCompile(`(ssl|sasl|security)\.`)
+	propertyName = regexp.MustCompile(`\A(port|[a-z][\w-]*(\.[\w-]+)+)\z`)
 )
+
+// recordedKey hides a key that may be the line of a secret, such as one of PEM data that lacks its backslashes.
+func recordedKey(key string) string {
+	if serverconfig.IsBrokerKey(key) || propertyName.MatchString(key) {
+		return key
+	}
+	return "unknown." + strings.TrimPrefix(digest(key), "sha256:")
+}
 
 // recordedValue returns a value in the form in which a record holds and compares it.
 func recordedValue(key, value string) string {
 	value = javaprops.Trim(value)
 	subject := keyclass.Of(key)
-	namesClasses := subject == keyclass.Plugins || subject == keyclass.AccessPlugins
-	isFreeText := subject == keyclass.Unknown || subject.Class() == keyclass.External && !namesClasses
-	const typo = 2 // edits
-	meant := serverconfig.MeantKey(key)
 	_, name, _ := kafkaconfig.SplitListener(key)
-	judged := cmp.Or(textfmt.NearestFold(name, []string{meant}, typo), key) // any unknown ssl key looks like a secret
+	_, isKafkas := kafkaconfig.Resolve(key)
+	isKnown := isKafkas || subject != keyclass.Unknown && serverconfig.IsBrokerKey(name)
+	namesClasses := subject == keyclass.Plugins || subject == keyclass.AccessPlugins
+	isFreeText := !isKnown || subject.Class() == keyclass.External && !namesClasses
+	judged := key
+	if !isKnown {
+		judged = securityWord.ReplaceAllString(key, "")
+	}
 	switch {
 	case value == "":
 		return ""
 	case isFreeText && isSwitch(value): // whatever its name, as with accessTokenIsJwt
-	case isSecret(key), isSecret(meant), mayHoldSecret(judged, value):
+	case isSecret(key), isSecret(serverconfig.MeantKey(key)), secretName.MatchString(key), mayHoldSecret(judged, value):
 		return present
 	case isFreeText && !isHarmlessText(key, value):
 		return digest(canonical(key, value))

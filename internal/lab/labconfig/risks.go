@@ -24,7 +24,7 @@ const (
 
 // These patterns classify the fields of a deployment, and the keys whose subject is too wide.
 var (
-	dataKey   = regexp.MustCompile(`retention|cleanup\.policy|unclean|delete\.topic|log\.flush|\.(volumes|tmpfs|storage)\b|\Abrokers\z`)
+	dataKey   = regexp.MustCompile(`retention|cleanup\.policy|unclean|delete\.topic|log\.flush|\.(volumes|tmpfs|storage)\b|\A(brokers|cluster\.id)\z`)
 	accessKey = regexp.MustCompile(`\A(plain-users|ldap\.|opa\.|spec\.kafka\.listeners\.|service\.(ports|network))|authoriz`)
 	boundKey  = regexp.MustCompile(`\b(max|min)\b|\Assl\.|\.ssl\.`)
 )
@@ -49,7 +49,7 @@ func riskOf(key string) Risk {
 }
 
 // explain adds what helps to review a difference of a file.
-func (d *Difference) explain(file *serverconfig.File) {
+func explain(d *Difference, file *serverconfig.File) {
 	if d.Change != Removed && !serverconfig.IsFieldKey(d.Key) {
 		d.Nearest = serverconfig.MeantKey(d.Key)
 	}

@@ -70,7 +70,8 @@ func TestPortsThatWorkAreNoContradiction(t *testing.T) {
 		changed(deployed, "IN://:", "IN://localhost:", "IN://kafka", "IN://localhost", `"9094:9094"`, `"9092:9092", "9094:9094"`),
 		changed(deployed, `"9094:9094"`, `"19094:9094"`, "localhost:9094", "localhost:19094"),
 		changed(deployed, `"9094:9094"`, `"19094:9094"`) + "  proxy: {image: envoy, ports: ['9094:10000']}\n",
-		changed(deployed, `"9094:9094"`, `"19094:9094", "${PORT}:9094"`),
+		changed(deployed, `"9094:9094"`, `"19094:9094"`) + "  proxy: {image: envoy, ports: ['${PORT}:10000']}\n",
+		changed(deployed, `"9094:9094"`, `"19094:9094", {target: 9094, published: 9094, mode: host}`),
 		changed(deployed, `    ports: ["9094:9094"]`+"\n", ""),
 	} {
 		newGate(t, config).expectNothingUnchecked()
@@ -80,6 +81,8 @@ func TestPortsThatWorkAreNoContradiction(t *testing.T) {
 func TestAGateComparesVolumesMemoryStoresAndUsers(t *testing.T) {
 	t.Parallel()
 	stored := resource + "    storage: {type: persistent-claim, size: 1Gi}\n"
+	const controllers = "---\napiVersion: kafka.strimzi.io/v1\nkind: KafkaNodePool\nmetadata: {name: c, labels: {strimzi.io/cluster: shop}}\n" +
+		"spec: {roles: [controller], replicas: 1, storage: {type: ephemeral}}\n"
 	bitnami := "services:\n  kafka:\n    image: bitnami/kafka:3.6\n    environment:\n      KAFKA_CFG_ZOOKEEPER_CONNECT: zk:2181\n" +
 		"      KAFKA_CFG_LISTENERS: CLIENT://:9092,INTERNAL://:9093\n      KAFKA_CFG_INTER_BROKER_LISTENER_NAME: INTERNAL\n" +
 		"      KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP: CLIENT:SASL_PLAINTEXT,INTERNAL:PLAINTEXT\n" +
@@ -90,6 +93,8 @@ func TestAGateComparesVolumesMemoryStoresAndUsers(t *testing.T) {
 		{stored, "persistent-claim", "ephemeral", "spec.kafka.storage.type changed persistent-claim>ephemeral"},
 		{healthy, "broker.jks", "brokr.jks", "ssl.keystore.location changed /nowhere/broker.jks>/nowhere/brokr.jks"},
 		{changed(healthy, "user_app", `user_old="MARKER" user_app`), `user_old="MARKER" `, "", "plain-users.clients changed app,old>app"},
+		{stored + controllers, "ephemeral", "jbod", "KafkaNodePool.c.storage.type changed ephemeral>jbod"},
+		{changed(healthy, "user_app", "user_old=${...} user_app"), "user_old=${...} ", "", "plain-users.clients changed app,old>app"},
 		{bitnami, "ann,bob", "ann,cy", "plain-users changed ann,bob>ann,cy"},
 	} {
 		g := newGate(t, c.config)
@@ -120,5 +125,27 @@ func TestDifferencesBeginWithTheRisksAndNameDefaultsAndNearestKeys(t *testing.T)
 	}
 	if !slices.Equal(got, want) || len(p.Mistakes) > 0 || !strings.Contains(fmt.Sprint(p.Unchecked), "1 broker") {
 		t.Errorf("differences = %q, mistakes = %v, want %q, no mistake, and the number of brokers in %q", got, p.Mistakes, want, p.Unchecked)
+	}
+}
+
+func TestAGatePassesInAnotherCheckout(t *testing.T) {
+	t.Parallel()
+	for _, config := range []string{
+		"services:\n" + service("kafka1", healthy, `volumes: ["./secrets:/nowhere"]`),
+		"services:\n  kafka:\n    image: bitnami/kafka:3.6\n    volumes: ['./k.jks:/bitnami/kafka/config/certs/kafka.keystore.jks']\n" +
+			"    environment: {KAFKA_CFG_ZOOKEEPER_CONNECT: 'zk:2181', KAFKA_CFG_LISTENERS: 'SSL://:9093', KAFKA_CFG_INTER_BROKER_LISTENER_NAME: SSL}\n",
+	} {
+		first := newGate(t, config)
+		if record := first.record(); !strings.Contains(record, "ssl.keystore.location") || record != newGate(t, config).record() {
+			t.Errorf("the record lacks the store, or depends on its directory:\n%s", record)
+		}
+	}
+}
+
+func TestAGateHasNoSecretThatIsANumberOrALineOfItsOwn(t *testing.T) {
+	t.Parallel()
+	g := newGate(t, healthy+"admin.pass=48151623\nhsm.pin=48151623\nuser_carol=48151623\nMIIE48151623\n")
+	if record := g.record(); strings.Contains(record, "48151623") || strings.Count(record, "unknown.") != 2 {
+		t.Errorf("record =\n%s\nwant no secret, and two hidden keys", record)
 	}
 }

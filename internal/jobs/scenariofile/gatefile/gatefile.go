@@ -1,5 +1,5 @@
 // Package gatefile writes a first scenario for a user's own broker config. The scenario refers to that file, so it
-// can run again whenever the file changes. It records the values that a lab cannot test, and no secret of the file.
+// can run again whenever the file changes. It records the file's values, and no secret.
 package gatefile
 
 import (

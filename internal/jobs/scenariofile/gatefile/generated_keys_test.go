@@ -17,9 +17,16 @@ import (
 // everyKey returns each key of Kafka's table and some invented ones, with two values. Those of a secret are the same.
 func everyKey() []choice {
 	all := []choice{
-		{"ssl.client.auht", "none", "required"}, {"ssl.keystore.locaton", "/a", "/b"}, {"example.mode", "MARKER1", "MARKER2"},
-		{"example.limit", "1", "2"}, {"listener.name.clients.example.header", "Bearer MARKER1", "Bearer MARKER2"},
-		{"ssl.keystore.pasword", "MARKER", "MARKER"}, {"example.api.token", "MARKER", "MARKER"},
+		{"ssl.client.auht", "none", "required"},
+		{"ssl.keystore.locaton", "/a", "/b"},
+		{"zookeeper.ssl.truststore.location", "/a", "/b"},
+		{"zookeeper.auth", "digest:kafka:MARKER1", "digest:kafka:MARKER2"},
+		{"controller.api.auth", "MARKER1", "MARKER2"},
+		{"example.mode", "MARKER1", "MARKER2"},
+		{"example.limit", "1", "2"},
+		{"listener.name.clients.example.header", "Bearer MARKER1", "Bearer MARKER2"},
+		{"ssl.keystore.pasword", "MARKER", "MARKER"},
+		{"example.api.token", "MARKER", "MARKER"},
 	}
 	for config := range kafkaconfig.All() {
 		c := choice{config.Name, "1", "2"}

@@ -1,6 +1,7 @@
 package mistakes
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -17,24 +18,25 @@ var (
 
 // findMapping returns a fixed mapping among the ports of Compose services, or "". The ports are patterns.
 func findMapping(ports, hostPort, ownPort string) string {
-	return strings.Trim(regexp.MustCompile(`[,:]`+hostPort+`:`+ownPort+`(/tcp)?,`).FindString(","+ports+","), ",:")
+	return strings.Trim(regexp.MustCompile(`[,:]`+hostPort+`:`+ownPort+`(/tcp)?[ ,]`).FindString(","+ports+","), " ,:")
 }
 
 // checkPorts finds a listener that contradicts the ports which its Compose service publishes.
 func (c *checker) checkPorts() {
 	fields := c.file.Fields()
 	ports, mode := fields["service.ports"], fields["service.network_mode"]
-	if ports == nil || serverconfig.HasPlaceholder(ports.Value) || mode != nil && mode.Value != "bridge" {
+	if ports == nil || serverconfig.HasPlaceholder(c.file.AllPorts) || mode != nil && mode.Value != "bridge" {
 		return
 	}
 	forClients := slices.DeleteFunc(c.list(listenersKey), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "://")
 		return slices.Contains(c.list(controllersKey), name) || !endpoint.MatchString(entry)
 	})
+	interBroker := cmp.Or(c.values["inter.broker.listener.name"], c.values["security.inter.broker.protocol"], "PLAINTEXT")
 	for _, entry := range forClients {
 		bound := endpoint.FindStringSubmatch(entry)
 		name, mapping := bound[1], findMapping(ports.Value, `\d+`, bound[3])
-		isOnlyForBrokers := len(forClients) > 1 && slices.Contains(c.list("inter.broker.listener.name"), name)
+		isOnlyForBrokers := len(forClients) > 1 && strings.EqualFold(name, interBroker)
 		if mapping == "" || isOnlyForBrokers {
 			continue
 		}
@@ -44,7 +46,7 @@ func (c *checker) checkPorts() {
 		}
 		for _, advertised := range c.list(advertisedKey) {
 			a := endpoint.FindStringSubmatch(advertised)
-			isOwnLoopback := a != nil && a[1] == name && a[2] != ""
+			isOwnLoopback := len(a) > 0 && a[1] == name && a[2] != ""
 			if isOwnLoopback && findMapping(c.file.AllPorts, a[3], `\d+`) == "" { // another service may be a proxy
 				text := fmt.Sprintf("clients would dial a closed port: %s advertises port %s, but is published as %s", name, a[3], mapping)
 				c.add(Mistake{Key: advertisedKey, Text: text, Override: emptied(advertisedKey)})
