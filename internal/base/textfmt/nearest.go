@@ -23,9 +23,36 @@ func nearest(word string, known []string, maxEdits int, fold func(string) string
 		if length > len(k)+maxEdits { // spares the comparison with a huge word
 			continue
 		}
-		if edits := levenshtein.ComputeDistance(word, fold(k)); edits <= maxEdits {
+		folded := fold(k)
+		if leastEdits(word, folded) > maxEdits {
+			continue
+		}
+		if edits := levenshtein.ComputeDistance(word, folded); edits <= maxEdits {
 			best, maxEdits = k, edits-1
 		}
 	}
 	return best
+}
+
+// leastEdits is a quick lower bound of the edit distance: each ASCII character that only one text has needs an edit.
+func leastEdits(a, b string) int {
+	var surplus [utf8.RuneSelf]int32 // of a
+	onlyInA, onlyInB := 0, 0
+	for _, c := range []byte(a) {
+		if c < utf8.RuneSelf {
+			surplus[c]++
+			onlyInA++
+		}
+	}
+	for _, c := range []byte(b) {
+		switch {
+		case c >= utf8.RuneSelf:
+		case surplus[c] > 0:
+			surplus[c]--
+			onlyInA--
+		default:
+			onlyInB++
+		}
+	}
+	return max(onlyInA, onlyInB)
 }

@@ -349,3 +349,19 @@ func BenchmarkAGateForManyOverrides(b *testing.B) {
 		}
 	}
 }
+
+func BenchmarkAGateForManyUnknownKeys(b *testing.B) {
+	text := []byte("listeners=PLAINTEXT://:9092\n")
+	for i := range 300 {
+		text = fmt.Appendf(text, "example.plugin.setting%d=value\n", i)
+	}
+	path := filepath.Join(b.TempDir(), "server.properties")
+	if err := os.WriteFile(path, text, 0o600); err != nil {
+		b.Fatal(err)
+	}
+	for b.Loop() {
+		if _, err := gatefile.New(gatefile.Source{Properties: path, Name: "gate"}); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
