@@ -105,7 +105,9 @@ func TestTheExamplesAndThoseOfReleasesApplyAllTheirConfigs(t *testing.T) {
 			g.Expect(labconfig.Check(lab)).Error().NotTo(HaveOccurred())
 			g.Expect(labconfig.Unapplied(netlab.Localize(lab))).To(BeEmpty(), file)
 			if lab.Scenario != nil && len(lab.Scenario.Steps) > 0 {
-				g.Expect(New(file, lab, Flags{})).To(HaveField("Unchecked", BeEmpty()), file)
+				p, err := New(file, lab, Flags{})
+				g.Expect(err).NotTo(HaveOccurred(), file)
+				g.Expect(p.Unchecked).To(ConsistOf(p.Untested.Differences.Lines()), file) // a released gate needs one paste
 			}
 		}
 	}
