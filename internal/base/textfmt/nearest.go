@@ -36,7 +36,7 @@ func nearest(word string, known []string, maxEdits int, fold func(string) string
 
 // leastEdits is a quick lower bound of the edit distance: each ASCII character that only one text has needs an edit.
 func leastEdits(a, b string) int {
-	var surplus [utf8.RuneSelf]int32 // of a
+	var surplus [256]int32 // of a, by byte
 	onlyInA, onlyInB := 0, 0
 	for _, c := range []byte(a) {
 		if c < utf8.RuneSelf {
