@@ -96,7 +96,7 @@ func TestAScenarioFromASnapshotAndACLsPassesRunAndCheck(t *testing.T) {
 	snapshot, _ := runAndList(t, fmt.Sprintf(production, "brokers: 1"))
 	for _, version := range []string{"4.3", "4.4"} {
 		file := filepath.Join(t.TempDir(), "replay-with-acls.yaml")
-		harness.Brokerlab(t, "lab", "init", "--from-connections", snapshot, "--kafka-version", "4.4", "--acls", "../../examples/acls/acls.txt",
+		harness.Brokerlab(t, "lab", "init", "--from-connections", snapshot, "--acls", "../../examples/acls/acls.txt",
 			"--kafka-version", version, "-o", file).Expect(t, 0)
 		if code, r := harness.RunScenarios(t, file); code != 0 {
 			t.Errorf("for Kafka %s, run = exit %d, want 0: %s", version, code, r.Scenarios[0].Message)
