@@ -77,7 +77,8 @@ func compare(n *topology.Node, record []Entry) (differences Differences, unchang
 	for key, value := range accepted.Values {
 		before[key] = value
 		recorded := recordedValue(key, value)
-		isVerbatim := value == Any || isDigest(value) || isDigest(recorded) || serverconfig.IsFieldKey(key)
+		isComparedByDigest := isDigest(value) || isDigest(recorded)
+		isVerbatim := value == Any || isComparedByDigest || serverconfig.IsFieldKey(key)
 		if !isVerbatim {
 			before[key] = recorded
 		}

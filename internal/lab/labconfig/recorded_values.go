@@ -91,7 +91,8 @@ var listenerEntry = regexp.MustCompile(`\A[\w-]+:(//[^=@\s]*:\d+|\s*(?i:(SASL_)?
 // mayHoldSecret reports whether output hides a value. A listener named PASSWORD is no reason for that.
 func mayHoldSecret(key, value string) bool {
 	isOther := func(entry string) bool { return !listenerEntry.MatchString(entry) }
-	listsListeners := slices.Contains([]keyclass.Subject{keyclass.Listeners, keyclass.Hosts}, keyclass.Of(key)) && !slices.ContainsFunc(kafkaconfig.SplitList(value), isOther)
+	isAboutListeners := slices.Contains([]keyclass.Subject{keyclass.Listeners, keyclass.Hosts}, keyclass.Of(key))
+	listsListeners := isAboutListeners && !slices.ContainsFunc(kafkaconfig.SplitList(value), isOther)
 	config := configset.Config{Key: key, Value: value}
 	_, known := kafkaconfig.Resolve(key)
 	if _, name, hasPrefix := kafkaconfig.SplitListener(key); hasPrefix && !known {

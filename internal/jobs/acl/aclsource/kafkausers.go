@@ -128,7 +128,8 @@ func (r *reader) checkKafkaUsers() {
 
 // isKustomization reports whether Kustomize may change other files by this one.
 func (in *input) isKustomization() bool {
-	return in.kind == filekind.Overlay && in.owner == nil && !in.hidden && filekind.IsKustomize(in.relPath, in.text)
+	isVisibleFile := in.owner == nil && !in.hidden
+	return in.kind == filekind.Overlay && isVisibleFile && filekind.IsKustomize(in.relPath, in.text)
 }
 
 func operatorsOf(cluster string, all []userOperator) []userOperator {

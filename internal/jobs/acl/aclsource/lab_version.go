@@ -63,12 +63,16 @@ func versionOfLab(lab *topology.Lab, acls *labACLs) (kafkaversion.Version, error
 // checkRanges refuses a lab whose broker would match a CIDR host that its cluster does not, or may not.
 func checkRanges(lab *topology.Lab, acls *labACLs) error {
 	version, err := versionOfLab(lab, acls)
+	if err != nil {
+		return err
+	}
 	n := checkedBroker(lab)
 	matchesInLab := n != nil && kafkaversion.ForNode(n.Version).CIDR
 	matchesInCluster := version.Known && version.CIDR && !version.RefusesCIDR()
 	hasOnlyOwnRanges := acls.file == nil || acl.CountCIDR(acls.file.ACLs) == 0 // they are for the lab's broker
-	if err != nil || !matchesInLab || matchesInCluster || !version.Known && hasOnlyOwnRanges {
-		return err
+	standsForNoCluster := !version.Known && hasOnlyOwnRanges
+	if !matchesInLab || matchesInCluster || standsForNoCluster {
+		return nil
 	}
 	b := firstDecidingRange(lab, acls.created)
 	switch {

@@ -24,7 +24,9 @@ var (
 // includedFiles returns the files whose code a call runs, as far as it shows their names.
 func includedFiles(call aclscript.Call) (names []string) {
 	for i, word := range call.Words {
-		isProgram := strings.Contains(word, "/") && (i == 0 || call.Words[i-1] == "--") && !systemProgram.MatchString(word)
+		beginsCommand := i == 0 || call.Words[i-1] == "--"
+		isOwnPath := strings.Contains(word, "/") && !systemProgram.MatchString(word)
+		isProgram := beginsCommand && isOwnPath
 		isArgumentOfShell := i > 0 && readsScript.MatchString(call.Words[i-1]) && !strings.HasPrefix(word, "-")
 		if isProgram || isArgumentOfShell || scriptName.MatchString(word) {
 			names = append(names, word)

@@ -25,7 +25,9 @@ func findMapping(ports, hostPort, ownPort string) string {
 func (c *checker) checkPorts() {
 	fields := c.file.Fields()
 	ports, mode := fields["service.ports"], fields["service.network_mode"]
-	if ports == nil || serverconfig.HasPlaceholder(c.file.AllPorts) || mode != nil && mode.Value != "bridge" {
+	hasKnownPorts := ports != nil && !serverconfig.HasPlaceholder(c.file.AllPorts)
+	hasOwnNetwork := mode == nil || mode.Value == "bridge"
+	if !hasKnownPorts || !hasOwnNetwork {
 		return
 	}
 	forClients := slices.DeleteFunc(c.list(listenersKey), func(entry string) bool {
