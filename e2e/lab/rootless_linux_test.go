@@ -123,7 +123,14 @@ func TestWithoutRootAScenarioPausesKillsAndRestartsABroker(t *testing.T) {
   - {start: broker1, until: {connected: 4}, timeout: 3m}
   - {restart: broker1, until: {connected: 4}, timeout: 3m}
 `)
-		u.shell(t, 0, "brokerlab run s.yaml --target "+target)
+		u.shell(t, 0, "brokerlab run s.yaml --format json >run.json --target "+target)
+		var r harness.ScenarioRun
+		u.decode(t, "run.json", &r)
+		for key, least := range map[string]int{"max.connections": 4, "max.connections.per.ip": 1, "max.connection.creation.rate": 4} {
+			if l := r.Scenarios[0].Limits.Of(t, key); *l.MostSeen < least {
+				t.Errorf("%s, want at least %d", l, least)
+			}
+		}
 	})
 }
 

@@ -100,6 +100,8 @@ func TestAScenarioFromASnapshotAndACLsPassesRunAndCheck(t *testing.T) {
 			"--kafka-version", version, "-o", file).Expect(t, 0)
 		if code, r := harness.RunScenarios(t, file); code != 0 {
 			t.Errorf("for Kafka %s, run = exit %d, want 0: %s", version, code, r.Scenarios[0].Message)
+		} else if l := r.Scenarios[0].Limits.Of(t, "max.connections.per.ip"); *l.MostSeen != 12 || l.Address != "10.1.1.0" {
+			t.Errorf("%s, want the 12 connections that the snapshot has from 10.1.1.0", l)
 		}
 		harness.Brokerlab(t, "check", file).Expect(t, 0)
 	}

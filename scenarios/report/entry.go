@@ -112,8 +112,9 @@ type Table struct {
 	Name     string            `json:"name"`
 	Columns  []string          `json:"columns"`
 	Rows     [][]string        `json:"rows"`
-	Outcomes []outcome.Outcome `json:"-"` // selects each row's colour in HTML; may be shorter than Rows
-	OnlyJSON bool              `json:"-"` // omit the table from report.html, which shows its data in another form
+	Note     string            `json:"note,omitempty"` // how to read it
+	Outcomes []outcome.Outcome `json:"-"`              // selects each row's colour in HTML; may be shorter than Rows
+	OnlyJSON bool              `json:"-"`              // omit the table from report.html, which shows its data in another form
 }
 
 // OutcomeOf returns the outcome of a row, or "" if it has none.

@@ -20,6 +20,7 @@ type ScenarioRun struct {
 		}
 		StepsInFile     int
 		Unchecked       []string
+		Limits          Limits
 		Replaced        []ReplacedKey
 		AfterLastChange *struct {
 			Step    int
@@ -27,6 +28,7 @@ type ScenarioRun struct {
 		}
 		Repeated *struct{ Groups []string }
 	}
+	Comparisons []struct{ Rows [][]string }
 }
 
 // ReplacedKey is a key of a config file that the lab replaced.

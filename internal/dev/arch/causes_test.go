@@ -26,6 +26,7 @@ func usableByCauses() map[string][]string {
 		"time": {"Time", "Duration", "Millisecond", "Second", "Minute", "Hour"},
 
 		scenariofile + "denial":  all,
+		scenariofile + "peaks": all,
 		scenariofile + "realapp": {"UsesConsumerProtocol"},
 		scenariofile + "verdict": {
 			"Cause*", "CheckResult", "Failed", "Failure", "Finding", "FullLimit", "Group*", "HeavyLoss", "Unmet",

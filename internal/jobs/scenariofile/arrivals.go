@@ -6,40 +6,46 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker"
-	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/cause"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/peaks"
 )
 
 // arrivals is the kernel's totals of new connections over time. Safe for concurrent use.
 type arrivals struct {
 	mu      sync.Mutex
-	brokers map[string][]cause.Arrival
+	brokers map[string][]peaks.Arrival
 }
 
-func (a *arrivals) add(name string, ports []broker.KernelPort, at time.Time) {
-	sample := cause.Arrival{At: at}
-	for i := range ports {
-		p := &ports[i]
-		sample.Ports = append(sample.Ports, cause.PortTotals{Port: p.Port, Opened: p.Opened, Served: p.ServedTotal})
+func (a *arrivals) add(name string, counts *broker.KernelReport, at time.Time) {
+	sample := peaks.Arrival{At: at, Source: peaks.SocketTable}
+	if counts.Mode == broker.KernelModeFull {
+		sample.Source = peaks.EBPF
+	}
+	for i := range counts.Ports {
+		p := &counts.Ports[i]
+		sample.Ports = append(sample.Ports, peaks.PortTotals{Port: p.Port, Opened: p.Opened, Served: p.ServedTotal})
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.brokers == nil {
-		a.brokers = map[string][]cause.Arrival{}
+		a.brokers = map[string][]peaks.Arrival{}
 	}
 	a.brokers[name] = append(a.brokers[name], sample)
 }
 
-// forget drops the samples of brokers whose processes are replaced. A new process measures its rates from 0.
+// forget drops the samples of brokers whose processes are replaced, because a new process measures its rates from 0. The
+// latest one stays as the base: clients can reconnect before the next.
 func (a *arrivals) forget(names []string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, name := range names {
-		delete(a.brokers, name)
+		if n := len(a.brokers[name]); n > 0 {
+			a.brokers[name] = a.brokers[name][n-1:]
+		}
 	}
 }
 
 // of returns the samples of a broker so far.
-func (a *arrivals) of(name string) []cause.Arrival {
+func (a *arrivals) of(name string) []peaks.Arrival {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.Clone(a.brokers[name])

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/peaks"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -17,6 +18,7 @@ func compare(runs []*Result) report.Table {
 	t := report.Table{Name: "Comparison of " + runs[0].File, Columns: []string{keys}}
 	outcomes := []string{"result"}
 	unchecked := []string{"not checked"}
+	var limits []peaks.Table
 	steps := 0
 	for _, r := range runs {
 		_, values := r.heading()
@@ -27,10 +29,20 @@ func compare(runs []*Result) report.Table {
 		}
 		outcomes = append(outcomes, text)
 		unchecked = append(unchecked, strconv.Itoa(len(r.Unchecked)))
+		limits = append(limits, r.Limits)
 		steps = max(steps, len(r.Steps))
 	}
 	for i := range steps {
 		t.Rows = append(t.Rows, stepRows(runs, i)...)
+	}
+	if rows := peaks.Compare(limits); len(rows) > 0 {
+		heading := append([]string{"most seen (set to)"}, make([]string, len(runs))...)
+		t.Rows = append(t.Rows, heading)
+		for _, row := range rows {
+			row[0] = "   " + row[0]
+			t.Rows = append(t.Rows, row)
+		}
+		t.Note = slices.Concat(limits...).Note()
 	}
 	if slices.ContainsFunc(runs, func(r *Result) bool { return len(r.Unchecked) > 0 }) {
 		t.Rows = append(t.Rows, unchecked)

@@ -10,6 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gateclients"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/mistakes"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/peaks"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
@@ -36,6 +37,8 @@ type Result struct {
 	IdleListeners gateclients.IdleListeners `json:"listenersWithoutClients,omitempty"`
 	// AfterLastChange says how long the clients ran after the last change, if all steps passed.
 	AfterLastChange *verdict.Reach `json:"afterLastChange,omitempty"`
+	// Limits says how near the clients came to each connection limit.
+	Limits peaks.Table `json:"limits,omitempty"`
 	// Repeated is set if this is a second run, with libraries in place of models that could not decide the first.
 	Repeated *Repetition `json:"repeated,omitempty"`
 	// Links has the packets that each link delivered, lost as configured, and dropped for lack of CPU time.
@@ -60,6 +63,9 @@ type Result struct {
 func (r *Result) Title() string {
 	return strings.TrimSuffix(fmt.Sprintf("%s (%s) with %s", r.Name, r.File, r.settings), " with ")
 }
+
+// IsAlone reports whether the run is not compared with other runs of its file.
+func (r *Result) IsAlone() bool { return len(r.label) == 0 }
 
 // StepResult is one step that ran.
 type StepResult struct {

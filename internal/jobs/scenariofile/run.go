@@ -28,12 +28,13 @@ type run struct {
 	watcher Watcher
 	began   time.Time
 
-	step       *currentStep
-	marks      stepMarks
-	ledger     *verdict.Ledger
-	inspected  time.Time
-	limitsRead map[string]limitsReading // by broker; the cache of [run.holdQueues]
-	endedNode  string                   // at the last inspection, a node that had ended before its await; "": none
+	step        *currentStep
+	marks       stepMarks
+	ledger      *verdict.Ledger
+	inspected   time.Time
+	limitsRead  map[string]limitsReading // by broker; the cache of [run.holdQueues]
+	socketsRead time.Time                // when [run.measurePeaks] last read them
+	endedNode   string                   // at the last inspection, a node that had ended before its await; "": none
 
 	// The lab, and the parts that change it. These and the parts below are nil until the lab is up.
 	live     *netlab.Lab
@@ -86,13 +87,14 @@ func (r *run) all(ctx context.Context) (outcome.Outcome, string) {
 	defer r.Result.attachChecks(r.plan)
 	defer r.Result.attachNotes()
 	defer r.Result.attachLinks()
+	defer r.attachPeaks()
 	for i := range r.plan.Steps {
 		began := time.Now()
 		result := r.runStep(ctx, &r.plan.Steps[i])
 		if result.Outcome != outcome.Passed || i == len(r.plan.Steps)-1 {
 			r.programs.closeAll(ctx)
 		}
-		r.timeline.markStep(ctx, began, r.ledger.Tallies)
+		r.timeline.markStep(began, r.ledger.Tallies)
 		r.Result.Steps = append(r.Result.Steps, *result)
 		result.attach(r.lab.Scenario.Clients, r.ledger.Tallies)
 		r.ledger.CountStarted()

@@ -48,6 +48,7 @@ func (s *Scenario) runSpec(ctx context.Context, w Watcher) {
 	s.Result.Outcome = outcome.Inconclusive
 	s.Result.Steps = []StepResult{}
 	s.Result.Unchecked = nil
+	s.Result.Limits = nil
 	s.Result.AfterLastChange = nil
 	w.Began(&s.Result)
 	s.Result.Outcome, s.Result.Message = r.all(ctx)

@@ -30,10 +30,11 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 		err = r.awaitConditions(ctx, s)
 	}
 	j := r.judge(ctx, s, cmp.Or(flightErr, err))
+	peaksOfStep := r.measurePeaks(ctx)
 
 	var found cause.Findings
 	if r.needsCauses(s, j) && ctx.Err() == nil {
-		found = cause.Find(r.collectEvidence(ctx, j.outOfMemory))
+		found = cause.Find(r.collectEvidence(ctx, j.outOfMemory, peaksOfStep))
 	}
 	r.allowForShortage(s, j, found)
 	if r.step.Outcome != outcome.Passed {

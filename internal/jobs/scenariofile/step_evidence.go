@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/cause"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/peaks"
 )
 
 // collectEvidence reads the lab, and the brokers' logs and limits. What cannot be read is left out.
-func (r *run) collectEvidence(ctx context.Context, outOfMemory map[string]string) *cause.Evidence {
+func (r *run) collectEvidence(ctx context.Context, outOfMemory map[string]string, ofStep []*peaks.Peak) *cause.Evidence {
 	r.step.progress("looking for the cause")
 	ctx, cancel := context.WithTimeout(ctx, adminTime)
 	defer cancel()
@@ -17,7 +18,7 @@ func (r *run) collectEvidence(ctx context.Context, outOfMemory map[string]string
 		Plan: r.plan, Step: r.step.planned, State: r.step.state, StepStarts: r.marks.starts,
 		Checks: r.step.Checks, Unmet: r.step.unmetChecks(),
 		Groups: r.groups(), HasPrograms: r.programs.hasStarted(), HasVanishedClients: r.clients.vanished,
-		Closes: r.counters.closeReasons(),
+		Closes: r.counters.closeReasons(), Peaks: ofStep,
 	}
 	e.Network = r.networkEvidence(ctx)
 	e.Brokers = r.brokerEvidence(ctx)
@@ -36,7 +37,6 @@ func (r *run) networkEvidence(ctx context.Context) cause.Network {
 
 // brokerEvidence reads the limits of all brokers first, because their usage changes and a log can take long to read.
 func (r *run) brokerEvidence(ctx context.Context) map[string]cause.Broker {
-	r.timeline.sampleBrokers(ctx)
 	brokers := map[string]cause.Broker{}
 	for _, name := range r.lab.ClientBrokers() {
 		limits, _ := r.brokers.readLimits(ctx, name, r.timeline.Dynamic(name)) // nil after an error

@@ -217,5 +217,6 @@ func (r *run) awaitFlight(ctx context.Context, groups []string, progress func(st
 	})
 	r.ledger.Recheck()
 	r.ledger.CountStarted()
+	r.measurePeaks(ctx) // with the connections of these clients
 	return awaited, err
 }

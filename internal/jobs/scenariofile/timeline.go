@@ -31,8 +31,8 @@ const (
 )
 
 // timeline samples a run for its charts and its live page. It reads totals from the brokers' metrics and the kernel's
-// gauges, and lists no connections. Its goroutine uses only the recorder, the arrivals and what does not change after
-// the start.
+// gauges, and lists no connections. Its goroutine uses only the recorder, the arrivals, the marks and what does not
+// change after the start.
 type timeline struct {
 	*conntimeline.Recorder // nil before the start
 
@@ -48,6 +48,7 @@ type timeline struct {
 	uncounted error                             // why there are none
 	stop      func()
 	arrivals  arrivals
+	open      openMarks
 
 	connected, waiting report.Series
 	groups             groupLines
@@ -129,6 +130,7 @@ func (tl *timeline) sampleBrokers(ctx context.Context) {
 		brokers[i] = tl.Broker(name, &readings[i])
 		source = cmp.Or(source, doubt)
 		brokers[i].Err = failed[i]
+		tl.open.add(name, brokers[i].Listeners)
 	}
 	if ctx.Err() == nil {
 		tl.Add(brokers, cmp.Or(source, "eBPF, exact"))
@@ -147,7 +149,7 @@ func (tl *timeline) readKernel(ctx context.Context, name string) (_ *protocol.De
 	if o := observeKernel(&counts, "kernel.established"); !o.Measured {
 		return nil, o.Note
 	}
-	tl.arrivals.add(name, counts.Ports, time.Now())
+	tl.arrivals.add(name, &counts, time.Now())
 	if counts.Exactness != broker.KernelExact {
 		doubt = "lower bound"
 	}
@@ -193,13 +195,12 @@ func (tl *timeline) skipClients() {
 	}
 }
 
-// markStep adds the step that has just ended, and the counts at its end.
-func (tl *timeline) markStep(ctx context.Context, began time.Time, tallies verdict.Tallies) {
+// markStep adds the step that has just ended, and the clients at its end.
+func (tl *timeline) markStep(began time.Time, tallies verdict.Tallies) {
 	step := tl.step
 	if len(tallies) > 0 {
 		tl.sampleClients(tl.At(time.Now()), tallies, tallies)
 	}
-	tl.sampleBrokers(ctx)
 	tl.steps = append(tl.steps, report.Step{
 		Number: step.Number, Name: step.Name, At: tl.At(began), Until: tl.At(time.Now()),
 		Outcome: step.Outcome,

@@ -54,6 +54,13 @@ func (r *Recorder) Dynamic(name string) map[string]string {
 	return maps.Clone(r.nodes[name].dynamic)
 }
 
+// Configs returns the configs that a broker has now. The caller must not modify them.
+func (r *Recorder) Configs(name string) map[string]string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.nodes[name].configs
+}
+
 // SetStopped records whether a broker is stopped. Its limits then do not count, unless all brokers are.
 func (r *Recorder) SetStopped(name string, stopped bool) {
 	r.mu.Lock()

@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/peaks"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -69,6 +70,7 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 		text.WriteString("\n" + t.Name + "\n")
 		_ = textfmt.PrintTable(&text, append([][]string{t.Columns}, t.Rows...), 0) // a builder never fails
 	}
+	var limits peaks.Table
 	for _, result := range summary.Scenarios {
 		if result.Outcome == outcome.Passed {
 			addPass(&text, result)
@@ -78,8 +80,15 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 			addPointers(&text, result)
 			text.WriteString("  run it again: " + result.SpecIn(r.Specs).Rerun + "\n")
 		}
+		if result.IsAlone() && len(result.Limits) > 0 {
+			text.WriteString("\n" + result.Limits.Text())
+		}
+		limits = append(limits, result.Limits...)
 		addDifferences(&text, result)
 		text.WriteString(result.IdleListeners.Edits())
+	}
+	if len(limits) > 0 {
+		text.WriteString("\n" + textfmt.Hanging("", limits.Note()))
 	}
 	fmt.Fprintf(&text, "\n%s (seed %d)\n", totals(r), r.Seed)
 	for _, skipped := range summary.Skipped {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/peaks"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/observe"
@@ -32,6 +33,7 @@ type Evidence struct {
 
 	Nodes   map[string]Node
 	Brokers map[string]Broker // the nodes that clients connect to
+	Peaks   []*peaks.Peak     // of each broker's limits in the step
 	Closes  CloseReasons
 	Network Network
 }
@@ -54,9 +56,9 @@ type Node struct {
 
 // Broker is what a broker has met in the step.
 type Broker struct {
-	Limits   *Limits     // nil if it is not running
-	Arrivals []Arrival   // since the start of its process, the oldest first
-	Denials  []acl.Query // that its authorizer has logged
+	Limits   *Limits         // nil if it is not running
+	Arrivals []peaks.Arrival // since the start of its process, the oldest first
+	Denials  []acl.Query     // that its authorizer has logged
 
 	HasOverflowed    bool // one of its accept queues has
 	LacksDescriptors bool // it has reached its limit of file descriptors, however briefly

@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/peaks"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -227,13 +228,19 @@ func limitExamples() []example {
 						Limits:    []protocol.DescribeLimitsResponseLimit{rate},
 						Listeners: []protocol.DescribeLimitsResponseListener{listener},
 					}),
-					Arrivals: []Arrival{
+					Arrivals: []peaks.Arrival{
 						{At: e.began()},
-						{At: e.began().Add(time.Second), Ports: []PortTotals{{Port: 9092, Opened: 51}}},
+						{At: e.began().Add(time.Second), Ports: []peaks.PortTotals{{Port: 9092, Opened: 51}}},
 					},
 				}
 			},
 			want: "rate max.connection.creation.rate [a] step 0",
+		},
+		{
+			name: "a limit with room, although refusals are expected", find: limitsWithRoom,
+			lab: brokerWith("max.connections.per.ip: 50") + natGroup, steps: []string{"{connect: a, until: {refused: '> 0'}}"},
+			observe: admittedDespite(50),
+			want:    "room max.connections.per.ip [a] step 0",
 		},
 		{
 			name: "more attempts than an address may make", find: addressRates,

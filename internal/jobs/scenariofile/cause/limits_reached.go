@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/peaks"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/observe"
@@ -173,7 +174,7 @@ func (b *brokerLimits) isBehind(g *verdict.Group, addr netip.Addr) bool {
 
 // rates returns the creation rates that new connections exceeded during the step. accepting says that no other limit
 // held them in the accept queue, where a rate does not count them.
-func (b *brokerLimits) rates(seen []Arrival, began time.Time, accepting bool) []reachedLimit {
+func (b *brokerLimits) rates(seen []peaks.Arrival, began time.Time, accepting bool) []reachedLimit {
 	var reached []reachedLimit
 	for i := range b.Described.Limits {
 		l := &b.Described.Limits[i]
@@ -182,16 +183,8 @@ func (b *brokerLimits) rates(seen []Arrival, began time.Time, accepting bool) []
 		if !limitsRate || isInherited {
 			continue
 		}
-		var ports []uint16
-		var listeners []string
-		for k := range b.Described.Listeners {
-			listener := &b.Described.Listeners[k]
-			if listener.ListenerName == l.ListenerName || l.Scope == protocol.ScopeBroker && !listener.Protected {
-				ports = append(ports, uint16(listener.Port))
-				listeners = append(listeners, listener.ListenerName)
-			}
-		}
-		most := mostArrivals(seen, ports, began, b.window(), accepting)
+		ports, listeners := peaks.RateListeners(b.Described, l)
+		most := peaks.MostArrivals(seen, ports, began, b.window(), accepting)
 		if float64(most) > float64(l.Value)*b.window().Seconds() {
 			reached = append(reached, reachedLimit{
 				kind: verdict.CauseRate, broker: b.name, key: l.SetBy, value: strconv.FormatInt(l.Value, 10),
@@ -204,10 +197,7 @@ func (b *brokerLimits) rates(seen []Arrival, began time.Time, accepting bool) []
 }
 
 // window is the shortest time over which the broker measures a rate.
-func (b *brokerLimits) window() time.Duration {
-	samples := max(b.number("quota.window.num", 11)-1, 1)
-	return time.Duration(samples*b.number("quota.window.size.seconds", 1)) * time.Second
-}
+func (b *brokerLimits) window() time.Duration { return peaks.Window(b.Configs) }
 
 func (b *brokerLimits) number(key string, unset int64) int64 {
 	if n, err := strconv.ParseInt(b.Configs[key], 10, 64); err == nil {

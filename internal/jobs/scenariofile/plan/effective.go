@@ -133,7 +133,7 @@ func difference(before, after map[string]string) map[string]string {
 func AsWritten(s *State, node string, actual map[string]string) map[string]string {
 	written := maps.Clone(actual)
 	n := s.Node(node)
-	for _, key := range []string{limitKey, interBrokerLimit(n.Static)} {
+	for _, key := range []string{limitKey, overridesKey, interBrokerLimit(n.Static)} {
 		delete(written, key)
 		if value := n.Config(key); value != "" {
 			written[key] = value

@@ -137,6 +137,24 @@ func (p *Plan) comesFrom(c *topology.Clients, hosts netip.Prefix) bool {
 	return false
 }
 
+// OwnersOf returns the node that has an address, or "", and the groups that a broker can see at that address.
+func (p *Plan) OwnersOf(addr netip.Addr) (node string, groups []string) {
+	if !addr.IsValid() {
+		return "", nil
+	}
+	for i := range p.File.Nodes {
+		if n := &p.File.Nodes[i]; slices.Contains(n.Addresses, addr) {
+			node = n.Name
+		}
+	}
+	for _, c := range p.groups() {
+		if p.comesFrom(c, netip.PrefixFrom(addr, addr.BitLen())) {
+			groups = append(groups, c.Name)
+		}
+	}
+	return node, groups
+}
+
 // Addresses returns the addresses at which a broker can see the group's clients.
 func (p *Plan) Addresses(c *topology.Clients) iter.Seq[netip.Addr] {
 	return p.addresses(c, netip.Prefix.IsValid)

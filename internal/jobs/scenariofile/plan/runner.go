@@ -100,6 +100,9 @@ func (p *Plan) accessTo(n *topology.Node) *brokerAccess {
 	return b
 }
 
+// Has reports whether an address is the runner's.
+func (r *Runner) Has(addr netip.Addr) bool { return addr == r.v4 || addr == r.v6 }
+
 // Route returns the runner's address and the node's, of a family that the node has.
 func (r *Runner) Route(n *topology.Node) (from, to netip.Addr) {
 	to = cmp.Or(n.Addr(false), n.Addr(true))

@@ -22,6 +22,7 @@ const (
 	CauseNode        CauseKind = "node"
 	CauseNetwork     CauseKind = "network"
 	CauseLimit       CauseKind = "limit"
+	CauseRoom        CauseKind = "room" // a limit has room for clients that a condition expects to be kept out
 	CauseRate        CauseKind = "rate"
 	CauseQuota       CauseKind = "quota"
 	CauseConfig      CauseKind = "config"

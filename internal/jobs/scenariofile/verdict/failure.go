@@ -99,6 +99,16 @@ func (u Unmet) ExpectsDenials() bool {
 	return slices.Contains(denials.expectedBy(), u.Condition.Metric.Name) && !needsLessHarm(u.Condition, u.Result)
 }
 
+// ExpectsLockout reports whether a condition has failed, and could have held if fewer connections had been admitted.
+func (u Unmet) ExpectsLockout() bool {
+	c := u.Condition
+	if c == nil || c.Metric.Prefix != condition.GroupPrefix || u.Result.Outcome != outcome.Failed {
+		return false
+	}
+	showsLockout := []string{"connected", "waiting", "working", "refused", "timeouts", "dropped"}
+	return slices.Contains(showsLockout, c.Metric.Name) && !needsLessHarm(c, u.Result)
+}
+
 // Failure is a step that did not pass.
 type Failure struct {
 	Plan   *plan.Plan
