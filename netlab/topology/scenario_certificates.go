@@ -13,6 +13,8 @@ const FirstCA = "lab"
 type FileCertificate struct {
 	// The user who gets the certificate.
 	User string `json:"user,omitempty"`
+	// Client groups of that user that keep the certificate they have, as a thief does.
+	Except Strings `json:"except,omitempty"`
 	// Instead of "user": the broker that gets the certificate for its client listeners.
 	Node string `json:"node,omitempty"`
 	// The name of the CA that issues the certificate. A new name creates a CA. Default: "lab", the lab's first CA.
@@ -24,16 +26,23 @@ type FileCertificate struct {
 // Certificate is a new certificate for either a user or a node.
 type Certificate struct {
 	User     string        `json:"user,omitempty"`
+	Except   []string      `json:"except,omitempty"` // the groups of User that keep their certificate
 	Node     string        `json:"node,omitempty"`
 	CA       string        `json:"ca"`
 	ValidFor time.Duration `json:"validFor,omitempty"` // 0 for one year
+}
+
+// IsFor reports whether a group gets the certificate.
+func (c *Certificate) IsFor(group *Clients) bool {
+	return c.User != "" && c.User == group.User.Name && !slices.Contains(c.Except, group.Name)
 }
 
 // resolveCertificateAction resolves a "certificate" action, which must name either a user or a broker.
 func (r *stepResolver) resolveCertificateAction(path string, f *FileCertificate, step *Step) {
 	step.Names = []string{cmp.Or(f.User, f.Node)}
 	step.Certificate = Certificate{
-		User: f.User, Node: f.Node, CA: FirstCA, ValidFor: r.parseDuration(path, "valid-for", f.ValidFor, 0),
+		User: f.User, Except: f.Except, Node: f.Node, CA: FirstCA,
+		ValidFor: r.parseDuration(path, "valid-for", f.ValidFor, 0),
 	}
 	if f.CA != "" || r.isWritten(path+".ca") {
 		step.Certificate.CA = f.CA
@@ -42,6 +51,8 @@ func (r *stepResolver) resolveCertificateAction(path string, f *FileCertificate,
 	switch {
 	case (f.User == "") == (f.Node == ""):
 		r.errorAt(path, "a certificate is for either a user or a node (example: {user: alice, valid-for: 2s})")
+	case f.Node != "" && len(f.Except) > 0:
+		r.errorAt(path+".except", "except names groups of a user, and this certificate is for a node: remove it")
 	case f.Node != "":
 		r.checkKnown(path+".node", "broker", f.Node, r.scope.Nodes)
 	default:
@@ -49,7 +60,22 @@ func (r *stepResolver) resolveCertificateAction(path string, f *FileCertificate,
 		for i := range users {
 			users[i] = r.lab.Users[i].Name
 		}
-		r.checkKnown(path+".user", "user", f.User, users)
+		if r.checkKnown(path+".user", "user", f.User, users) {
+			r.checkGroupsOfUser(path+".except", f.User, f.Except)
+		}
+	}
+}
+
+// checkGroupsOfUser reports the names that are not client groups of a user.
+func (r *stepResolver) checkGroupsOfUser(path, user string, names []string) {
+	var own []string
+	for i := range r.groups {
+		if r.groups[i].User.Name == user {
+			own = append(own, r.groups[i].Name)
+		}
+	}
+	for _, name := range names {
+		r.checkKnown(path, "group of user "+user, name, own)
 	}
 }
 

@@ -79,6 +79,9 @@ func (cg *clientGroups) cohort(c *topology.Clients) (fleet.Cohort, error) {
 	cohort.App = plan.ModelOf(c)
 	cohort.Pinned = cg.plan.Pinned(c)
 	cohort.TLS, err = groupTLS(cg.plan, cg.live, c)
+	if kept := cg.keptPEMs[c.Name]; kept != "" && cohort.TLS.Certificate != "" {
+		cohort.TLS.Certificate, cohort.TLS.Key = kept, kept
+	}
 	return cohort, err
 }
 

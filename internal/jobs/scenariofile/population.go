@@ -43,6 +43,8 @@ type clientGroups struct {
 	population *withReal
 	whyWorkers string // "" if the clients run in this process
 	vanished   bool   // some clients have left without a packet, so brokers may still hold their slots
+	// keptPEMs has, by group, the certificate and key that it has kept while its user got new ones.
+	keptPEMs map[string]string
 }
 
 // start creates the population, without clients. With 0 workers, the clients run in this process.

@@ -143,7 +143,10 @@ func (p *Plan) whyStoresAreUnnoticed(n *topology.Node, step *Step) string {
 // checkAffected returns why neither the groups nor a program would notice what a step changes for a name, or "".
 func (p *checker) checkAffected(step *Step, name string) string {
 	groups := slices.DeleteFunc(slices.Clone(p.File.Scenario.Clients), func(c topology.Clients) bool { return !p.affects(step, name, &c) })
-	if len(groups) == 0 && !p.RunsPrograms() {
+	switch isUnnoticed := len(groups) == 0 && !p.RunsPrograms(); {
+	case isUnnoticed && len(step.Certificate.Except) > 0:
+		return "no group outside except presents it: that needs a TLS listener with ssl.client.auth"
+	case isUnnoticed:
 		return "no group's connections depend on it: that needs a TLS listener, and ssl.client.auth for a user's certificate or a broker's trust"
 	}
 	for i := range groups {
@@ -175,7 +178,7 @@ func (p *Plan) affects(step *Step, name string, c *topology.Clients) bool {
 	case step.Action == topology.ActionPassword:
 		return c.User.Name == name && isSCRAM(p.Mechanism(c))
 	case step.Certificate.User != "":
-		return c.User.Name == name && tls && p.clientAuth(step.Before, c.Broker, c.Listener) != "none"
+		return step.Certificate.IsFor(c) && tls && p.clientAuth(step.Before, c.Broker, c.Listener) != "none"
 	case step.Certificate.Node != "", step.Action == topology.ActionTrust && n != nil:
 		direct := slices.ContainsFunc(c.To, func(to topology.Endpoint) bool { return to.Node == name })
 		sentOn := (c.Topic != "" || p.Pinned(c)) && p.File.NodeNamed(c.Broker).ClusterName() == n.ClusterName() // to a leader, or by an exec node

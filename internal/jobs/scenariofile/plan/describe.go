@@ -93,6 +93,9 @@ func (s *Step) newCertificate() string {
 	if c.ValidFor > 0 {
 		text += fmt.Sprintf(", valid for %v", c.ValidFor)
 	}
+	if len(c.Except) > 0 {
+		text += ", except for " + summarize(c.Except, ", ")
+	}
 	return text
 }
 

@@ -47,7 +47,7 @@ func (s *State) changeStores(step *Step, groups []topology.Clients) {
 	}
 	for i := range groups {
 		name := groups[i].Name
-		isSubject := step.Certificate.User != "" && step.Certificate.User == groups[i].User.Name
+		isSubject := step.Certificate.IsFor(&groups[i])
 		if isSubject || step.Trust[name] != nil {
 			g := s.Group(name)
 			g.stores = after(g.stores, name, isSubject)
