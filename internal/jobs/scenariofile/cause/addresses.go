@@ -81,7 +81,7 @@ func (e *Evidence) unboundFinding(u unbound, harmed verdict.Groups) verdict.Find
 	what := fmt.Sprintf("%s could not connect: the clients dial %s, and listener %s of %s binds only %s",
 		harmed.Who(), u.To.Address, u.listener, u.To.Node, bound)
 	f := newFinding(verdict.CauseAddress, by, harmed, nil, what, place)
-	f.IsCertain = slices.ContainsFunc(harmed, foundNoListener) // a library may only be slow to use another target
+	f.IsCertain = slices.ContainsFunc(harmed, (*verdict.Group).FoundNoListener) // a library may only be slow to use another target
 	return f
 }
 

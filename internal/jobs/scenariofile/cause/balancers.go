@@ -117,6 +117,9 @@ func endedByPeer(g *verdict.Group) int {
 	if plan.IsReal(g.Spec) {
 		return 0
 	}
+	if g.FoundNoListener() { // those attempts had no connection to close
+		return max(closesOf(g), 0)
+	}
 	return max(closesOf(g)+g.Counts[fleet.CountRefused], 0)
 }
 

@@ -52,6 +52,8 @@ func causes() []func(*Evidence) []verdict.Finding {
 		changedMembers,
 		remainingAllows,
 		limitsWithRoom,
+		validCredentials,
+		countedCloses,
 	}
 }
 

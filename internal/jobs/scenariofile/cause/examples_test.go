@@ -33,7 +33,8 @@ type example struct {
 }
 
 func examples() []example {
-	return slices.Concat(accessExamples(), nodeExamples(), limitExamples(), requestExamples(), outsideExamples())
+	return slices.Concat(accessExamples(), nodeExamples(), limitExamples(), requestExamples(), outsideExamples(),
+		leakExamples())
 }
 
 func accessExamples() []example {
@@ -96,6 +97,12 @@ func accessExamples() []example {
 			lab: oneBroker + alice, steps: []string{connectGroup},
 			observe: func(e *Evidence) { e.Groups[0].History.LoginError = "authentication failed" },
 			want:    "login error [a] step 0",
+		},
+		{
+			name: "a handshake that the clients report", find: failedLogins,
+			lab: oneBroker + alice, steps: []string{connectGroup},
+			observe: func(e *Evidence) { e.Groups[0].History.LoginError = string(fleet.TLSFailed) },
+			want:    "certificate error [a] step 0",
 		},
 		{
 			name: "a certificate that has expired", find: failedLogins,
@@ -246,7 +253,7 @@ func limitExamples() []example {
 			name: "more attempts than an address may make", find: addressRates,
 			lab:     oneBroker + natGroup,
 			steps:   []string{"{quota: {ip: 10.1.0.7, connection_creation_rate: 100}}", connectGroup},
-			observe: func(e *Evidence) { e.Groups[0].Counts[fleet.CountAttempts] = 101 },
+			observe: func(e *Evidence) { e.Groups[0].Attempts = []verdict.Attempts{{At: e.began(), Count: 101}} },
 			want:    "rate connection_creation_rate [a] step 1",
 		},
 		{
@@ -314,6 +321,18 @@ func requestExamples() []example {
 			want:    "config connections.max.idle.ms [a] step 0",
 		},
 		{
+			name: "an eviction by a limit that has room again", find: countedCloses,
+			lab: brokerWith("max.connections: 5") + natGroup, steps: []string{connectGroup},
+			observe: func(e *Evidence) { e.Closes.Add("broker1", "evicted_max_connections", 1) },
+			want:    "limit max.connections [a] step 0",
+		},
+		{
+			name: "an override that has room again", find: countedCloses,
+			lab: brokerWith("max.connections.per.ip.overrides: '10.1.0.7:5'") + natGroup, steps: []string{connectGroup},
+			observe: func(e *Evidence) { e.Closes.Add("broker1", "per_ip_limit", 1) },
+			want:    "limit max.connections.per.ip.overrides [a] step 0",
+		},
+		{
 			name: "members that leave", find: changedMembers,
 			lab: oneBroker + members, steps: []string{"{connect: a, until: {working: 2}}", "{disconnect: a}"},
 			observe: func(e *Evidence) { e.Groups[0].Counts[fleet.CountRebalances] = 1 },
@@ -330,7 +349,6 @@ func TestEachCauseNeedsItsEvidence(t *testing.T) {
 				g.Throttled = 0
 				g.Working = 1
 				g.History.Served = true
-				g.LastAttempt = e.began().Add(time.Second)
 			}
 			if got := summarize(c.find(e)); got != "" {
 				t.Errorf("without the evidence, findings = %q, want none", got)

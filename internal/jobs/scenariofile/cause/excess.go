@@ -177,10 +177,26 @@ func (e *Evidence) holderSentence(l *reachedLimit, users, harmed verdict.Groups)
 	}
 	for _, g := range users {
 		isCountedWhole := !l.isPerAddress || onlyFrom(g, []netip.Addr{l.address})
-		holdsMost := g.Lacking() == 0 && 2*g.Open > l.slots() && g.Open <= l.slots()
-		if len(users) > 1 && isCountedWhole && holdsMost {
-			return fmt.Sprintf("Group %s holds %d of the %d", g.Spec.Name, g.Open, l.slots())
+		held := heldSlots(g, l)
+		holdsMost := 2*held > l.slots() && held <= l.slots()
+		harmsOthers := slices.ContainsFunc(harmed, func(other *verdict.Group) bool { return other != g })
+		if isCountedWhole && holdsMost && harmsOthers {
+			return fmt.Sprintf("Group %s holds %d of the %d", g.Spec.Name, held, l.slots())
 		}
 	}
 	return ""
+}
+
+// heldSlots returns how many slots of a limit a group is known to hold. The open connections of clients that wait may be
+// in an accept queue, or about to be refused.
+func heldSlots(g *verdict.Group, l *reachedLimit) int {
+	switch {
+	case g.Lacking() == 0:
+		return g.Open
+	case g.Spec.App == nil:
+		return g.Connected
+	case l.isPerAddress: // it queues nothing
+		return min(g.Open, l.slots())
+	}
+	return g.Working
 }

@@ -28,9 +28,23 @@ func (e *Evidence) hasSuffered(g *verdict.Group) bool {
 	return g.Suffered() || slices.ContainsFunc(e.Checks, g.IsLateIn)
 }
 
-// foundNoListener reports whether a group's last failed attempt was refused by the kernel, and not by a broker.
-func foundNoListener(g *verdict.Group) bool {
-	return strings.HasPrefix(g.LastError, string(fleet.Refused))
+// wasRefusedByBroker reports whether a group's attempts were refused after their TCP handshake.
+func wasRefusedByBroker(g *verdict.Group) bool { return g.Refused() && !g.FoundNoListener() }
+
+// addressesOf returns how many of a group's clients a broker sees at each address. Behind an exec node, that is the
+// node's.
+func (e *Evidence) addressesOf(g *verdict.Group) map[netip.Addr]int {
+	for i := range e.Plan.Lab.Nodes {
+		if n := &e.Plan.Lab.Nodes[i]; n.Kind == topology.Exec && e.Plan.DependsOn(g.Spec, n.Name) {
+			return map[netip.Addr]int{e.State.Node(n.Name).Static.Addr(g.Spec.From.Addr().Is6()): g.Spec.Count}
+		}
+	}
+	clients := map[netip.Addr]int{}
+	origins := g.Spec.Origins()
+	for i := range g.Spec.Count {
+		clients[e.Plan.Source(g.Spec, origins[i%len(origins)].From).Addr(i/len(origins))]++
+	}
+	return clients
 }
 
 func comesFrom(g *verdict.Group, addr netip.Addr) bool {

@@ -55,7 +55,7 @@ func (e *Evidence) waitedForRepair(g *verdict.Group) bool {
 
 // aftermath says how a group has come through a fault. It returns "" if something else may keep it out now.
 func aftermath(g *verdict.Group) string {
-	metOnlyTheFault := g.Counts[fleet.CountAttempts] == 0 || foundNoListener(g)
+	metOnlyTheFault := g.Counts[fleet.CountAttempts] == 0 || g.FoundNoListener()
 	switch {
 	case g.Lacking()+g.Health.Failing == 0:
 		return "lost service for a time"

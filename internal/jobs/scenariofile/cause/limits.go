@@ -2,11 +2,8 @@ package cause
 
 import (
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
-	"strconv"
-	"time"
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
@@ -41,16 +38,12 @@ func passedAddressLimits(e *Evidence) []verdict.Finding {
 		refusals += g.Counts[fleet.CountRefused]
 	}
 	limitOf := func(g *verdict.Group) (brokerConfig, bool) {
-		for _, broker := range e.Closes.Brokers[reason] {
-			if !e.Plan.DependsOn(g.Spec, broker) {
-				continue
-			}
-			overridden := slices.Collect(maps.Keys(e.overridesOf(e.State, broker)))
-			mayHaveOverride := slices.ContainsFunc(overridden, func(a netip.Addr) bool { return comesFrom(g, a) })
-			limit := e.configOf(broker, g, kafkalimits.MaxPerIP)
-			return limit, limit.Value != "" && !mayHaveOverride && 2*e.Closes.Counts[reason] > refusals
+		broker, isCounted := e.closingBroker(g, reason)
+		if !isCounted || e.hasOverride(broker, g) {
+			return brokerConfig{}, false
 		}
-		return brokerConfig{}, false
+		limit := e.configOf(broker, g, kafkalimits.MaxPerIP)
+		return limit, limit.Value != "" && 2*e.Closes.Counts[reason] > refusals
 	}
 	refused := e.Groups.Where((*verdict.Group).Refused)
 	return findingsBy(refused, limitOf, func(c brokerConfig, harmed verdict.Groups) verdict.Finding {
@@ -198,51 +191,4 @@ func describeDemand(users verdict.Groups, needed int) string {
 		return fmt.Sprintf("The clients had %s in all when they last worked", connections)
 	}
 	return fmt.Sprintf("The clients need %s in all", connections)
-}
-
-// addressRates names the connection_creation_rate quotas that refused groups exceeded. The kernel has no rate per
-// address, so this takes the group's attempts as spread evenly over its addresses, the brokers, and the time up to its
-// last attempt, which is at least a window.
-func addressRates(e *Evidence) []verdict.Finding {
-	var window time.Duration
-	for _, b := range e.brokerLimits() {
-		window = max(window, b.window())
-	}
-	quotas := map[string]float64{}
-	for q, rate := range e.State.Quotas() {
-		if q.Name == kafkalimits.IPCreationRate {
-			quotas[q.IP] = rate
-		}
-	}
-	var found []verdict.Finding
-	for _, g := range e.Groups {
-		quota := plan.Quota{IP: topology.DefaultEntity, Name: kafkalimits.IPCreationRate}
-		addresses := g.Spec.Count
-		if from := g.Spec.From.Addr(); onlyFrom(g, []netip.Addr{from}) {
-			addresses = 1
-			if _, own := quotas[from.String()]; own {
-				quota.IP = from.String()
-			}
-		} else if len(quotas) > 1 {
-			continue // some of its addresses may have a quota of their own
-		}
-		rate, set := quotas[quota.IP]
-		period := max(window, g.LastAttempt.Sub(e.began()))
-		reached := g.Counts[fleet.CountAttempts] - g.Counts[fleet.CountTimeouts] - max(g.Opening-g.Open, 0)
-		admitted := rate * period.Seconds() * float64(addresses*len(e.Plan.Lab.ClientBrokers()))
-		wasRefusedByBroker := g.Refused() && !foundNoListener(g)
-		if !set || !wasRefusedByBroker || float64(reached) <= admitted {
-			continue
-		}
-		harmed := verdict.Groups{g}
-		since, origin := quotaOrigin(e.addressRateSince(quota, g), quota)
-		f := newFinding(verdict.CauseRate, quota.Name, harmed, since,
-			fmt.Sprintf("%s ran into the quota of %s: %s=%s",
-				harmed.Who(), quota.Entity(), quota.Name, strconv.FormatFloat(rate, 'f', -1, 64)),
-			fmt.Sprintf("The clients made %s within %.0f s", textfmt.Plural(reached, "attempt"), period.Seconds()),
-			origin)
-		f.IsCertain = true
-		found = append(found, f)
-	}
-	return found
 }

@@ -19,6 +19,12 @@ var libraryLoginError = regexp.MustCompile(`(?i)authentication|handshake fail|ss
 // libraryDisconnect matches the errors in which a library only guesses at a failed login. A limit has the same effect.
 var libraryDisconnect = regexp.MustCompile(`terminated during authentication|Disconnected|reset by peer`)
 
+// handshakeError matches the errors of a failed TLS handshake, of brokerlab's clients and of the libraries.
+var handshakeError = regexp.MustCompile(`(?i)tls failed|ssl handshake fail|ssl error|ssl\w*exception`)
+
+// wrongNameError matches those that say that the broker's certificate is for another host.
+var wrongNameError = regexp.MustCompile(`certificate is valid for|No subject alternative|No name matching`)
+
 // failedLogins names what fails the TLS handshakes and SASL logins of the groups that lack connections.
 func failedLogins(e *Evidence) []verdict.Finding {
 	var obstacles []plan.Obstacle
@@ -123,13 +129,31 @@ func (e *Evidence) reportedLogin(g *verdict.Group) verdict.Finding {
 		return s.Number > g.History.ConnectedIn && slices.ContainsFunc(s.Configs, isOnLogins)
 	})
 	harmed := verdict.Groups{g}
-	what := harmed.Who() + " could not log in"
-	if user := g.Spec.User.Name; user != "" {
+	kind, by := verdict.CauseLogin, "error"
+	what, why := "could not log in", strings.TrimSuffix(g.Reported(), ".")
+	if handshakeError.MatchString(why) {
+		kind, what = verdict.CauseCertificate, "failed the TLS handshake"
+	} else if user := g.Spec.User.Name; user != "" {
 		what += " as " + user
 	}
-	f := newFinding(verdict.CauseLogin, "error", harmed, since,
-		what+": "+strings.TrimSuffix(g.Reported(), "."), stepSentence(since))
+	if node := e.unadvertisedBootstrap(g); node != "" && wrongNameError.MatchString(why) {
+		by, since = "advertised.listeners", nil
+		why = fmt.Sprintf("the clients bootstrap through %s, and the certificate of %s lacks that name. "+
+			"In a lab it has the broker's own names and those in %s", node, g.Spec.Broker, by)
+	}
+	f := newFinding(kind, by, harmed, since, fmt.Sprintf("%s %s: %s", harmed.Who(), what, why), stepSentence(since))
 	mayBeLostConnection := plan.IsReal(g.Spec) || strings.HasPrefix(g.Reported(), string(fleet.ReauthFailed))
 	f.IsWeak = g.Lacking() == 0 || mayBeLostConnection
 	return f
+}
+
+// unadvertisedBootstrap returns the exec node that a group bootstraps through, unless its broker advertises that node.
+func (e *Evidence) unadvertisedBootstrap(g *verdict.Group) string {
+	advertised := strings.ToLower(e.State.Node(g.Spec.Broker).Config("advertised.listeners"))
+	for _, to := range g.Spec.To {
+		if e.Plan.IsExec(to.Node) && !strings.Contains(advertised, "//"+strings.ToLower(to.Node)+":") {
+			return to.Node
+		}
+	}
+	return ""
 }

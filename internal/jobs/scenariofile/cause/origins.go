@@ -2,7 +2,6 @@ package cause
 
 import (
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -123,19 +122,13 @@ func (e *Evidence) quotaSince(g *verdict.Group, quota plan.Quota, rate float64) 
 	})
 }
 
-// addressRateSince returns the step since which a connection rate has applied to all of a group's addresses.
-func (e *Evidence) addressRateSince(quota plan.Quota, g *verdict.Group) *plan.Step {
-	ratesOf := func(s *plan.State) map[plan.Quota]float64 {
-		rates := s.Quotas()
-		maps.DeleteFunc(rates, func(q plan.Quota, _ float64) bool {
-			address, err := netip.ParseAddr(q.IP)
-			isOwn := err == nil && comesFrom(g, address)
-			return q != quota && !isOwn
-		})
-		return rates
-	}
-	now := ratesOf(e.State)
-	return e.Plan.Since(e.Step, func(s *plan.State) bool { return maps.Equal(ratesOf(s), now) })
+// addressRateSince returns the step since which a connection rate has applied to an address.
+func (e *Evidence) addressRateSince(address netip.Addr) *plan.Step {
+	quota, rate, _ := addressQuota(e.State.Quotas(), address)
+	return e.Plan.Since(e.Step, func(s *plan.State) bool {
+		earlierQuota, earlierRate, isSet := addressQuota(s.Quotas(), address)
+		return isSet && earlierQuota == quota && earlierRate == rate
+	})
 }
 
 // quotaOrigin is like [Evidence.originOfLimit], given the step since which a quota has applied, or nil.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
@@ -77,9 +78,47 @@ func (e *Evidence) quotaFinding(u quotaUse, groups verdict.Groups) verdict.Findi
 	}
 	since, origin := quotaOrigin(u.since, u.quota)
 	f := newFinding(verdict.CauseQuota, u.quota.Name, groups, since, fmt.Sprintf("%s %s the quota of %s: %s=%s",
-		groups.Title(), verb, u.quota.Entity(), u.quota.Name, strconv.FormatFloat(u.rate, 'f', -1, 64)), demand, origin)
+		groups.Title(), verb, u.quota.Entity(), u.quota.Name, strconv.FormatFloat(u.rate, 'f', -1, 64)),
+		demand, e.sharingSentence(u.quota, groups[0]), origin)
 	dependsOnCPU := u.quota.Name == requestQuota // requests take longer on a busy machine
 	f.IsCertain = u.isKnown && !dependsOnCPU && slices.ContainsFunc(groups, e.hasSuffered)
 	f.IsWeak = !u.isKnown
 	return f
+}
+
+// sharingSentence names the groups that draw on one quota together with g, and the one that uses most of it. It returns
+// "" if g is alone.
+func (e *Evidence) sharingSentence(quota plan.Quota, g *verdict.Group) string {
+	entityOf := func(g *verdict.Group) plan.Quota {
+		entity, _, _ := e.Plan.QuotaOf(e.State, g.Spec, quota.Name)
+		if entity.User != "" {
+			entity.User = strings.TrimPrefix(e.Plan.Principal(e.State, g.Spec), "User:")
+		}
+		if entity.ClientID != "" {
+			entity.ClientID = g.Spec.ClientID
+		}
+		return entity
+	}
+	shared := entityOf(g)
+	sharers := e.Groups.Where(func(other *verdict.Group) bool {
+		drawsOnIt := quota.Name == requestQuota || other.Spec.Behaviour == g.Spec.Behaviour
+		return drawsOnIt && !other.IsStopped() && entityOf(other) == shared
+	})
+	if len(sharers) < 2 {
+		return ""
+	}
+	verb, usage := "reads", func(g *verdict.Group) int { return g.Counts[fleet.CountRecords] }
+	switch {
+	case quota.Name == requestQuota:
+		verb, usage = "requests", func(g *verdict.Group) int { return g.Counts[fleet.CountResponses] }
+	case produces(g): // throttling hides what it would send
+		verb, usage = "sends", func(g *verdict.Group) int {
+			return int(float64(g.Spec.Count*g.Spec.RecordSize) / g.Spec.Every.Seconds())
+		}
+	}
+	sentence := fmt.Sprintf("The %s share it as %s", sharers.Title(), shared.Entity())
+	if busiest, _ := largest(sharers, usage); busiest != nil {
+		sentence += fmt.Sprintf(", and %s %s most", busiest.Spec.Name, verb)
+	}
+	return sentence
 }

@@ -24,6 +24,8 @@ type Obstacle struct {
 	Step  *Step  // since which it exists; nil for one of the file
 	// IsRepaired is set if a later step has removed it, but the group's applications have not loaded that change.
 	IsRepaired bool
+
+	isOfCredential bool // the broker does not accept the group's own password or certificate
 }
 
 // attempt is what a new connection of a group meets in a state.
@@ -60,16 +62,15 @@ func (p *Plan) Obstacles(last *Step, c *topology.Clients, hasExpired func(*Step)
 	return found
 }
 
-// RevokedPassword returns the step, up to last, since which the broker has had another password than a group. It returns
-// nil if they have the same, or never had.
-func (p *Plan) RevokedPassword(last *Step, c *topology.Clients) *Step {
-	neverExpires := func(*Step) bool { return false }
-	for _, o := range p.Obstacles(last, c, neverExpires) {
-		if o.By == "password" {
-			return o.Step
+// RevokedCredential returns why brokers no longer accept a group's password or certificate, if a step up to last has
+// brought that about.
+func (p *Plan) RevokedCredential(last *Step, c *topology.Clients, hasExpired func(*Step) bool) (_ Obstacle, found bool) {
+	for _, o := range p.Obstacles(last, c, hasExpired) {
+		if o.isOfCredential && o.Step != nil {
+			return o, true
 		}
 	}
-	return nil
+	return Obstacle{}, false
 }
 
 func (a attempt) obstacles(hasExpired func(*Step) bool) []Obstacle {
@@ -124,6 +125,9 @@ func (a attempt) handshakeObstacles(broker string, hasExpired func(*Step) bool) 
 	add := func(by, format string, args ...any) {
 		found = append(found, Obstacle{By: by, Text: fmt.Sprintf(format, args...)})
 	}
+	reject := func(by, format string, args ...any) {
+		found = append(found, Obstacle{By: by, Text: fmt.Sprintf(format, args...), isOfCredential: true})
+	}
 	isExpired := func(s stores) bool { return s.issued != nil && hasExpired(s.issued) }
 	config := netlab.BrokerProperties(a.File, a.state.Node(broker).inEffect())
 	brokers := a.state.Node(broker).stores
@@ -153,10 +157,10 @@ func (a attempt) handshakeObstacles(broker string, hasExpired func(*Step) bool) 
 	}
 	if presents && !brokers.trusts(a.stores) {
 		ca := a.stores.issuerName()
-		add("ca:"+ca, "%s does not trust the CA %s, which issued the certificate of %s", broker, ca, c.User.Name)
+		reject("ca:"+ca, "%s does not trust the CA %s, which issued the certificate of %s", broker, ca, c.User.Name)
 	}
 	if presents && isExpired(a.stores) {
-		add("expiry", "the certificate of %s has expired", c.User.Name)
+		reject("expiry", "the certificate of %s has expired", c.User.Name)
 	}
 	if len(found) == 0 && presents {
 		return a.mappingObstacles(broker, config)
@@ -273,5 +277,5 @@ func (a attempt) loginObstacles(broker string) []Obstacle {
 		return nil
 	}
 	text := fmt.Sprintf("the clients' %s password is not the one that the broker has for %s", mechanism, c.User.Name)
-	return []Obstacle{{By: "password", Text: text}}
+	return []Obstacle{{By: "password", Text: text, isOfCredential: true}}
 }

@@ -46,7 +46,7 @@ func (l *Ledger) explain(c *untriedChange, g *Group, prefix string) (problem, re
 			fmt.Sprintf("add the steps {until: {%s.%s: 0}} and %s", g.Spec.Name, g.healthMetric(), connect+unlessLetIn)
 	case g.isExpectedLockedOut() && !l.keepsOldLogins(g):
 		return "no condition says that it is still denied", fmt.Sprintf("add the step {%s}", expected) + unlessLetIn
-	case state == awaitsReconnect && l.plan.RevokedPassword(l.step, g.Spec) != nil:
+	case state == awaitsReconnect && l.hasOldPassword(g):
 		return l.explainOldPassword(g, reconnect)
 	case state == awaitsReconnect:
 		return "not all its clients have connected since", reconnect + connect + unlessLetIn
@@ -73,6 +73,13 @@ func (l *Ledger) keepsOldLogins(g *Group) bool {
 	return slices.ContainsFunc(l.untried[g.Spec.Name], func(c *untriedChange) bool {
 		return c.needs.Reconnects && c.step.ChangesLogins()
 	})
+}
+
+// hasOldPassword reports whether a step has left a group with another password than its broker has.
+func (l *Ledger) hasOldPassword(g *Group) bool {
+	neverExpires := func(*plan.Step) bool { return false }
+	o, isRevoked := l.plan.RevokedCredential(l.step, g.Spec, neverExpires)
+	return isRevoked && !o.IsTLS
 }
 
 // explainOldPassword is [Ledger.explain] for a group whose next login fails. reconnect begins the steps that connect it again.

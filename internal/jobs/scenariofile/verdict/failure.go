@@ -33,11 +33,15 @@ type Finding struct {
 	IsWeak bool
 	// IsLasting is set if it harms clients now, however long ago it began.
 	IsLasting bool
+	// IsLastResort is set for a weak finding that any other one replaces.
+	IsLastResort bool
 }
 
 // rank orders weak findings. Those with the highest rank are the cause.
 func (f *Finding) rank() int {
 	switch {
+	case f.IsLastResort:
+		return -2
 	case f.IsLasting:
 		return math.MaxInt
 	case f.Condition != nil: // it says whose count is too high, and any other finding may say why

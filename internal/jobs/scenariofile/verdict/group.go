@@ -17,9 +17,9 @@ type Group struct {
 	*fleet.Tally
 	Spec  *topology.Clients
 	Round time.Duration // the time in which an application sends a request to every leader
-	// LastAttempt is when one of its connection attempts last began or ended.
-	LastAttempt time.Time
-	History     History
+	// Attempts has its connection attempts in this and earlier steps, the oldest first. It must not be changed.
+	Attempts []Attempts
+	History  History
 
 	givenUpWaits      []time.Duration // see [Groups.givenUpWaitsInOutage]
 	connectedInStep   bool            // the step connected it

@@ -40,8 +40,8 @@ type Ledger struct {
 	started map[string]int
 	// attempts counts the connection attempts of all groups in all steps.
 	attempts int
-	// lastAttempt has, by group, when a connection attempt last began or ended.
-	lastAttempt map[string]time.Time
+	// attemptLog has, by group, when it made them.
+	attemptLog map[string][]Attempts
 	// bursts has, by group, the result of [plan.Plan.ConnectionBurst] in the current step.
 	bursts map[string]float64
 	// lastChange is when this or an earlier step last changed the lab, and hasChanged whether this step has done so.
@@ -63,7 +63,7 @@ type Ledger struct {
 // NewLedger returns the ledger before the first step.
 func NewLedger(p *plan.Plan) *Ledger {
 	return &Ledger{
-		plan: p, untried: map[string][]*untriedChange{}, checked: map[string]bool{}, lastAttempt: map[string]time.Time{},
+		plan: p, untried: map[string][]*untriedChange{}, checked: map[string]bool{}, attemptLog: map[string][]Attempts{},
 		answers: map[string]answers{}, harms: map[string]*harmLog{}, histories: map[string]*History{}, started: map[string]int{},
 	}
 }
@@ -121,9 +121,7 @@ func (l *Ledger) Add(later Tallies, readAt time.Time) {
 		l.noteHarm(period, now)
 		l.history(name).add(period, now)
 		l.attempts += t.Counts[fleet.CountAttempts]
-		if t.Counts[fleet.CountAttempts]+t.Counts[fleet.CountOpened]+t.Counts[fleet.CountRefused] > 0 {
-			l.lastAttempt[name] = now
-		}
+		l.logAttempts(period, now)
 	}
 	l.Tallies.Extend(later)
 	if l.betweenSteps != nil {
@@ -167,8 +165,8 @@ func (l *Ledger) Groups() Groups {
 			earlierAttempts:   earlier,
 			movedBroker:       l.step.After.Group(name).Moved,
 
-			LastAttempt: l.lastAttempt[name],
-			History:     *l.history(name),
+			Attempts: l.attemptLog[name],
+			History:  *l.history(name),
 
 			until:    l.step.Until,
 			timeout:  l.step.Timeout,
