@@ -34,7 +34,7 @@ type addressLoad struct {
 
 // usage returns the attempts as a multiple of those that the rate admits.
 func (l addressLoad) usage() float64 {
-	return l.attempts / (l.rate * max(l.window, time.Second).Seconds())
+	return l.attempts / (l.rate * l.window.Seconds())
 }
 
 // addressRates names the connection rates of the addresses of refused groups. An address must have exceeded its rate, or
@@ -118,7 +118,8 @@ func (e *Evidence) highestLoads() map[*verdict.Group]addressLoad {
 	quotas := e.State.Quotas()
 	highest := map[*verdict.Group]addressLoad{}
 	var previous []addressUser
-	load := addressLoad{window: window}
+	const defaultWindow = 10 * time.Second // if no broker could be read
+	load := addressLoad{window: cmp.Or(window, defaultWindow)}
 	for _, address := range slices.SortedFunc(maps.Keys(users), netip.Addr.Compare) {
 		var isSet bool
 		if load.quota, load.rate, isSet = addressQuota(quotas, address); !isSet {
@@ -127,7 +128,7 @@ func (e *Evidence) highestLoads() map[*verdict.Group]addressLoad {
 		load.address = address
 		if !slices.Equal(users[address], previous) { // the addresses of a large group are alike
 			previous = users[address]
-			load.attempts, load.busiest = busiestWindow(previous, e.began(), window)
+			load.attempts, load.busiest = busiestWindow(previous, e.began(), load.window)
 		}
 		for _, u := range previous {
 			if earlier, exists := highest[u.group]; !exists || load.usage() > earlier.usage() {

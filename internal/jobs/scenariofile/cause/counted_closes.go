@@ -78,7 +78,10 @@ func (e *Evidence) describeCloses(reason string) string {
 
 // hasOverride reports whether a broker has a limit of its own for one of a group's addresses.
 func (e *Evidence) hasOverride(broker string, g *verdict.Group) bool {
+	overridden := slices.Collect(maps.Keys(e.overridesOf(e.State, broker)))
+	if len(overridden) == 0 {
+		return false
+	}
 	clients := e.addressesOf(g)
-	isOfGroup := func(address netip.Addr) bool { return clients[address] > 0 }
-	return slices.ContainsFunc(slices.Collect(maps.Keys(e.overridesOf(e.State, broker))), isOfGroup)
+	return slices.ContainsFunc(overridden, func(address netip.Addr) bool { return clients[address] > 0 })
 }

@@ -253,7 +253,7 @@ func limitExamples() []example {
 			name: "more attempts than an address may make", find: addressRates,
 			lab:     oneBroker + natGroup,
 			steps:   []string{"{quota: {ip: 10.1.0.7, connection_creation_rate: 100}}", connectGroup},
-			observe: func(e *Evidence) { e.Groups[0].Attempts = []verdict.Attempts{{At: e.began(), Count: 101}} },
+			observe: func(e *Evidence) { e.Groups[0].Attempts = []verdict.Attempts{{At: e.began(), Count: 1001}} },
 			want:    "rate connection_creation_rate [a] step 1",
 		},
 		{
