@@ -64,33 +64,41 @@ func TestLongAThiefIsThrownOutOnlyByTheWholeRemedy(t *testing.T) {
 	)
 	for name, v := range map[string]variant{
 		"a password without the restart": {
-			password, []string{restart + reauth, "", "timeout: 1m", "timeout: 5s"},
-			harness.Cause{Kind: "config", By: "connections.max.reauth.ms", Step: 3},
+			text:         password,
+			replacements: []string{restart + reauth, "", "timeout: 1m", "timeout: 5s"},
+			cause:        harness.Cause{Kind: "config", By: "connections.max.reauth.ms", Step: 3},
 		},
 		"a password without re-authentication": {
-			password, []string{reauth, "", `thief.failed: ">= 2"}`, `thief.failed: ">= 2"}` + "\n    timeout: 10s"},
-			harness.Cause{Kind: "config", By: "connections.max.reauth.ms", Step: 12},
+			text:         password,
+			replacements: []string{reauth, "", `thief.failed: ">= 2"}`, `thief.failed: ">= 2"}` + "\n    timeout: 10s"},
+			cause:        harness.Cause{Kind: "config", By: "connections.max.reauth.ms", Step: 12},
 		},
 		"a restart without a new password": {
-			password, []string{"second-secret", "alice-secret", "timeout: 1m", "timeout: 30s"},
-			harness.Cause{Kind: "allow", By: "password", Step: 3},
+			text:         password,
+			replacements: []string{"second-secret", "alice-secret", "timeout: 1m", "timeout: 30s"},
+			cause:        harness.Cause{Kind: "allow", By: "password", Step: 3},
 		},
 		"a certificate": {text: leakedCertificate},
 		"a certificate that is kept twice, by a group that starts again": {
-			text: leakedCertificate, replacements: []string{"  - disconnect: shop\n  - {connect: shop,",
+			text: leakedCertificate,
+			replacements: []string{
+				"  - disconnect: shop\n  - {connect: shop,",
 				"  - {disconnect: [shop, thief]}\n  - {connect: [shop, thief], until: {shop.working: 3}}\n" +
-					"  - certificate: {user: alice, ca: new, except: thief}\n  - {disconnect: [shop, thief]}\n  - {connect: [shop, thief],"},
+					"  - certificate: {user: alice, ca: new, except: thief}\n  - {disconnect: [shop, thief]}\n  - {connect: [shop, thief],",
+			},
 		},
 		"a later certificate without except": {
 			text: leakedCertificate + "  - {certificate: {user: alice, ca: new, except: shop}, until: {thief.connected: 2}}\n",
 		},
 		"a certificate without the restart": {
-			leakedCertificate, []string{"  - restart: broker1\n", "", waitsForLockout, seesThief},
-			harness.Cause{Kind: "certificate", By: "ca:lab", Step: 6},
+			text:         leakedCertificate,
+			replacements: []string{"  - restart: broker1\n", "", waitsForLockout, seesThief},
+			cause:        harness.Cause{Kind: "certificate", By: "ca:lab", Step: 6},
 		},
 		"a certificate whose CA stays trusted": {
-			leakedCertificate, []string{"  - trust: {broker1: [new]}\n", "", waitsForLockout, seesThief},
-			harness.Cause{Kind: "allow", By: "certificate", Step: 3},
+			text:         leakedCertificate,
+			replacements: []string{"  - trust: {broker1: [new]}\n", "", waitsForLockout, seesThief},
+			cause:        harness.Cause{Kind: "allow", By: "certificate", Step: 3},
 		},
 	} {
 		for _, target := range []string{"brokerlab", "kafka"} {

@@ -64,7 +64,7 @@ func certificateAdvice(s *plan.Step, g *verdict.Group) string {
 	case s == nil || s.Action != topology.ActionCertificate:
 		return ""
 	case s.Certificate.IsFor(g.Spec):
-		return fmt.Sprintf("The group got that one too: to leave it the old one, add except: %s", g.Spec.Name)
+		return "The group got that one too: to leave it the old one, add except: " + g.Spec.Name
 	}
 	return "The old one is valid until a trust step takes its CA from the broker"
 }

@@ -91,7 +91,7 @@ func (l *Ledger) explainOldPassword(g *Group, reconnect string) (problem, remedy
 			"to keep it working, follow that step with %s; to expect its lockout, add the step {until: {%s.%s: 0}, timeout: %v}",
 			usePassword, name, g.healthMetric(), session+g.Round+time.Minute)
 	}
-	return "its clients have the old password, and stay connected without " + plan.SessionConfig, fmt.Sprintf(
+	return "its clients have the old password, and stay connected without a restart or " + plan.SessionConfig, fmt.Sprintf(
 		"to keep it working, end the file with %s, {disconnect: %s} and {connect: %[2]s, %s}; "+
 			"to expect only that new logins fail, %s{connect: %[2]s, for: 5s, assert: {%[5]s.%s: 0}}",
 		usePassword, allGroups, g.healthyCondition(name+"."), reconnect, name, g.healthMetric())
