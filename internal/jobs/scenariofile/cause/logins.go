@@ -22,8 +22,10 @@ var libraryDisconnect = regexp.MustCompile(`terminated during authentication|Dis
 // handshakeError matches the errors of a failed TLS handshake, of brokerlab's clients and of the libraries.
 var handshakeError = regexp.MustCompile(`(?i)tls failed|ssl handshake fail|ssl error|ssl\w*exception`)
 
-// wrongNameError matches those that say that the broker's certificate is for another host.
-var wrongNameError = regexp.MustCompile(`certificate is valid for|No subject alternative|No name matching`)
+// wrongNameError matches those that say that the broker's certificate is for another host. librdkafka has the same
+// error for an unknown CA, which is an obstacle of the plan.
+var wrongNameError = regexp.MustCompile(
+	`certificate is valid for|No subject alternative|No name matching|broker certificate could not be verified`)
 
 // failedLogins names what fails the TLS handshakes and SASL logins of the groups that lack connections.
 func failedLogins(e *Evidence) []verdict.Finding {
@@ -136,7 +138,8 @@ func (e *Evidence) reportedLogin(g *verdict.Group) verdict.Finding {
 	} else if user := g.Spec.User.Name; user != "" {
 		what += " as " + user
 	}
-	if node := e.unadvertisedBootstrap(g); node != "" && wrongNameError.MatchString(why) {
+	brokerEndsTLS := g.Spec.Protocol == g.Spec.Listener.Protocol
+	if node := e.unadvertisedBootstrap(g); node != "" && brokerEndsTLS && wrongNameError.MatchString(why) {
 		by, since = "advertised.listeners", nil
 		why = fmt.Sprintf("the clients bootstrap through %s, and the certificate of %s lacks that name. "+
 			"In a lab it has the broker's own names and those in %s", node, g.Spec.Broker, by)

@@ -59,6 +59,14 @@ func outsideExamples() []example {
 			want:    "address advertised.listeners [a] step 0",
 		},
 		{
+			name: "a balancer's name that librdkafka misses in the certificate", find: failedLogins,
+			lab: causeLab + "nodes: {lb: {kind: exec, cmd: x, ports: [9093]}, broker1: {kind: broker}}\n" +
+				"clients: {a: {count: 2, to: lb, listener: SSL, app: librdkafka-producer, real: true, topic: t}}\n",
+			steps:   []string{"{connect: a, until: {working: 2}}"},
+			observe: reports("SSL handshake failed: certificate verify failed: broker certificate could not be verified"),
+			want:    "certificate advertised.listeners [a] step 0",
+		},
+		{
 			name: "a JVM without IPv6", find: unboundAddresses,
 			lab: "name: s\nsubnets: {dc: {cidr: 'fd00:1::/64'}}\nclients: {a: {count: 2}}\n" +
 				"nodes: {broker1: {kind: kafka, env: {KAFKA_OPTS: '-Da=b -Djava.net.preferIPv4Stack=true'}}}\n",
