@@ -197,3 +197,21 @@ func TestALockoutThatDoesNotHappenNamesTheNearestLimit(t *testing.T) {
 		harness.ExpectOnlyCause(t, code, r, c.want)
 	}
 }
+
+//nolint:paralleltest // its clients must outlast their step, but not the next
+func TestClientsThatLeaveInTheNextStepStillCountForTheirAddress(t *testing.T) {
+	harness.NeedIdleMachine(t)
+	file := harness.WriteFile(t, t.TempDir(), "near.yaml", directLab+`clients:
+  first: {count: 1, from: 10.1.0.6, behaviour: metadata, every: 100ms}
+  idle: {count: 40, from: 10.1.0.7}
+  last: {count: 1, from: 10.1.0.8, behaviour: metadata, every: 100ms}
+steps:
+  - {connect: first, until: {first.connected: 1}}
+  - {connect: idle, until: {idle.connected: 40}}
+  - {connect: last, until: {last.connected: 1, idle.dropped: 40}}
+`)
+	_, r := harness.RunScenarios(t, file, "--set", "connections.max.idle.ms=3000")
+	if l := r.Scenarios[0].Limits.Of(t, maxPerIP); *l.MostSeen != 40 || l.Step != 2 {
+		t.Errorf("%s, want 40 in step 2", l)
+	}
+}

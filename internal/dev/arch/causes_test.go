@@ -26,7 +26,7 @@ func usableByCauses() map[string][]string {
 		"time": {"Time", "Duration", "Millisecond", "Second", "Minute", "Hour"},
 
 		scenariofile + "denial":  all,
-		scenariofile + "peaks": all,
+		scenariofile + "peaks":   all,
 		scenariofile + "realapp": {"UsesConsumerProtocol"},
 		scenariofile + "verdict": {
 			"Cause*", "CheckResult", "Failed", "Failure", "Finding", "FullLimit", "Group*", "HeavyLoss", "Unmet",
@@ -44,9 +44,9 @@ func usableByCauses() map[string][]string {
 		module + "/internal/observe":            {"Broker", "Listener", "Tightest"},
 		module + "/internal/step/condition":     all,
 		module + "/netlab":                      {"Cut", "LinkStatus"},
-		module + "/internal/kafka/serverconfig": {"IPv4OnlyOption"},
+		module + "/internal/kafka/serverconfig": {"IPv4OnlyOption", "Prefix"},
 		module + "/internal/observe/kafkalimits": {
-			"*CreationRate", "IsHostName", "Max*", "ParseOverrides", "PerIPOverrides",
+			"*CreationRate", "IsHostName", "Max*", "NumberIn", "ParseOverrides", "PerIPOverrides",
 		},
 		module + "/netlab/topology": {
 			"Action*", "Broker", "Check", "Clients", "ConfigChange", "DefaultEntity", "Endpoint", "Engine", "Exec",

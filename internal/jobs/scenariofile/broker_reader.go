@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	dto "github.com/prometheus/client_model/go"
@@ -13,11 +14,13 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/base/proc"
+	"github.com/brokerlab/brokerlab/internal/base/sockdiag"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/cause"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
+	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -108,6 +111,22 @@ func (b *brokerReader) readLimits(ctx context.Context, name string, dynamic map[
 		reading.Slots, _ = b.slots(ctx, n) // without them, the sockets count
 	}
 	return &cause.Limits{Described: reading.Limits, Usage: reading.Broker(), Configs: configs}, nil
+}
+
+// accepted returns the connections that a broker's process has accepted, without the runner's.
+func (b *brokerReader) accepted(ctx context.Context, name string) ([]sockdiag.Socket, error) {
+	pid, err := b.nodes.pid(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	sockets, err := kernelsource.OpenSockets(pid)
+	if err != nil {
+		return nil, err
+	}
+	defer sockets.Close() //nolint:errcheck // only read
+	read, err := sockets.Read()
+	isRunners := func(s sockdiag.Socket) bool { return b.plan.Runner.Has(s.Remote.Addr()) }
+	return slices.DeleteFunc(read.Connections, isRunners), err
 }
 
 func (b *brokerReader) rss(ctx context.Context, n *topology.Node) (float64, error) {

@@ -28,13 +28,12 @@ type run struct {
 	watcher Watcher
 	began   time.Time
 
-	step        *currentStep
-	marks       stepMarks
-	ledger      *verdict.Ledger
-	inspected   time.Time
-	limitsRead  map[string]limitsReading // by broker; the cache of [run.holdQueues]
-	socketsRead time.Time                // when [run.measurePeaks] last read them
-	endedNode   string                   // at the last inspection, a node that had ended before its await; "": none
+	step       *currentStep
+	marks      stepMarks
+	ledger     *verdict.Ledger
+	inspected  time.Time
+	limitsRead map[string]limitsReading // by broker; the cache of [run.holdQueues]
+	endedNode  string                   // at the last inspection, a node that had ended before its await; "": none
 
 	// The lab, and the parts that change it. These and the parts below are nil until the lab is up.
 	live     *netlab.Lab

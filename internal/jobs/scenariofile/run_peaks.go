@@ -3,9 +3,7 @@ package scenariofile
 import (
 	"context"
 	"sync"
-	"time"
 
-	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/peaks"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -41,14 +39,13 @@ func (m *openMarks) take(name string) peaks.Open {
 func (r *run) measurePeaks(ctx context.Context) (ofStep []*peaks.Peak) {
 	step := r.step.planned
 	r.timeline.sampleBrokers(ctx)
-	readsSockets := !r.canPutOffSockets()
 	for _, name := range r.lab.ClientBrokers() {
 		b := peaks.Broker{
 			Name: name, Listeners: r.plan.File.NodeNamed(name).Listeners, Configs: r.timeline.Configs(name),
 			Open: r.timeline.open.take(name), Arrivals: r.timeline.arrivals.of(name),
 		}
-		if readsSockets {
-			r.addSockets(ctx, &b)
+		if accepted, err := r.brokers.accepted(ctx, name); err == nil { // otherwise its addresses are not measured
+			b.AddSockets(accepted)
 		}
 		ofStep = append(ofStep, b.Peaks(r.marks.starts[step.Number-1])...)
 	}
@@ -57,24 +54,6 @@ func (r *run) measurePeaks(ctx context.Context) (ofStep []*peaks.Peak) {
 	}
 	r.Result.Limits = r.Result.Limits.With(ofStep...)
 	return ofStep
-}
-
-// canPutOffSockets reports whether the sockets were just read, and the next step only adds clients. A reading walks the
-// kernel's whole table, which would dominate a file of many short steps.
-func (r *run) canPutOffSockets() bool {
-	next := r.plan.Next(r.step.planned)
-	onlyAddsClients := r.step.Outcome == outcome.Passed && next != nil && next.Does.Connects
-	return onlyAddsClients && time.Since(r.socketsRead) < inspectEvery
-}
-
-// addSockets adds the sockets that a broker has now, unless they cannot be read.
-func (r *run) addSockets(ctx context.Context, b *peaks.Broker) {
-	ctx, cancel := context.WithTimeout(ctx, sampleTime)
-	defer cancel()
-	if limits, err := r.brokers.readLimits(ctx, b.Name, r.timeline.Dynamic(b.Name)); err == nil {
-		b.AddSockets(limits.Described, r.plan.Runner.Has)
-	}
-	r.socketsRead = time.Now()
 }
 
 // attachPeaks says whose the addresses are, and adds the table of limits to the report.

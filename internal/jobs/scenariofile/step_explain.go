@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // explain gives a step that did not pass its causes, its notes and its message.
@@ -21,11 +22,12 @@ func (r *run) explain(j *judgement, found cause.Findings) {
 	groups := r.groups()
 	r.step.Notes = slices.Concat(groups.LastErrors(), groups.SlowestRequests(r.step.Checks), r.step.Notes, others)
 	isExcused := j.outcome != outcome.Inconclusive && r.step.Outcome == outcome.Inconclusive
+	hasTimeouts := r.ledger.Tallies.Sum("").Counts[fleet.CountTimeouts] > 0
 	switch {
 	case j.cpuShortage == nil:
 	case isExcused || j.isFencedByLoad:
 		r.step.Notes = slices.Insert(r.step.Notes, 0, shortageNote(j.cpuShortage))
-	case len(r.step.Causes) == 0 && groups.MayLackCPU(j.cpuWait):
+	case len(r.step.Causes) == 0 && (groups.MayLackCPU(j.cpuWait) || hasTimeouts):
 		r.step.note("meanwhile, " + j.cpuShortage.Evidence)
 	}
 	r.describeProblems(j.problems)

@@ -2,6 +2,8 @@ package kafkalimits
 
 import (
 	"math"
+	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,6 +24,14 @@ func WithAddresses(properties map[string]string, process *kafkalist.Result) *pro
 	resp, d := describe(properties, process)
 	resp.Addresses, resp.AddressCount = d.addresses()
 	return resp
+}
+
+// NumberIn returns the value of a property, or unset if that is not an integer.
+func NumberIn(properties map[string]string, key string, unset int64) int64 {
+	if n, err := strconv.ParseInt(strings.TrimSpace(properties[key]), 10, 64); err == nil {
+		return n
+	}
+	return unset
 }
 
 func describe(properties map[string]string, process *kafkalist.Result) (*protocol.DescribeLimitsResponse, *description) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/peaks"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
@@ -40,9 +41,8 @@ func (l addressLoad) usage() float64 {
 // addressRates names the connection rates of the addresses of refused groups. An address must have exceeded its rate, or
 // a broker must have counted that close reason.
 func addressRates(e *Evidence) []verdict.Finding {
-	isOfAddress := func(q plan.Quota) bool { return q.Name == kafkalimits.IPCreationRate }
 	refused := e.Groups.Where(wasRefusedByBroker)
-	if len(refused) == 0 || !slices.ContainsFunc(slices.Collect(maps.Keys(e.State.Quotas())), isOfAddress) {
+	if len(refused) == 0 || !e.hasAddressRate() {
 		return nil
 	}
 	loads := e.highestLoads()
@@ -52,6 +52,11 @@ func addressRates(e *Evidence) []verdict.Finding {
 		return load, hasRate && (load.usage() > 1 || isCounted)
 	}
 	return findingsBy(refused, loadOf, e.addressRateFinding)
+}
+
+func (e *Evidence) hasAddressRate() bool {
+	isOfAddress := func(q plan.Quota) bool { return q.Name == kafkalimits.IPCreationRate }
+	return slices.ContainsFunc(slices.Collect(maps.Keys(e.State.Quotas())), isOfAddress)
 }
 
 func (e *Evidence) addressRateFinding(l addressLoad, harmed verdict.Groups) verdict.Finding {
@@ -77,10 +82,8 @@ func (e *Evidence) addressRateFinding(l addressLoad, harmed verdict.Groups) verd
 
 // nameAddress adds its node to an address that has one.
 func (e *Evidence) nameAddress(address netip.Addr) string {
-	for i := range e.Plan.Lab.Nodes {
-		if name := e.Plan.Lab.Nodes[i].Name; slices.Contains(e.State.Node(name).Static.Addresses, address) {
-			return fmt.Sprintf("%s (node %s)", address, name)
-		}
+	if node, _ := e.Plan.OwnersOf(address); node != "" {
+		return fmt.Sprintf("%s (node %s)", address, node)
 	}
 	return address.String()
 }
@@ -118,17 +121,17 @@ func (e *Evidence) highestLoads() map[*verdict.Group]addressLoad {
 	quotas := e.State.Quotas()
 	highest := map[*verdict.Group]addressLoad{}
 	var previous []addressUser
-	const defaultWindow = 10 * time.Second // if no broker could be read
-	load := addressLoad{window: cmp.Or(window, defaultWindow)}
+	load := addressLoad{window: cmp.Or(window, peaks.Window(nil))} // the default, if no broker could be read
 	for _, address := range slices.SortedFunc(maps.Keys(users), netip.Addr.Compare) {
 		var isSet bool
+		previousQuota := load.quota
 		if load.quota, load.rate, isSet = addressQuota(quotas, address); !isSet {
 			continue
 		}
 		load.address = address
-		if !slices.Equal(users[address], previous) { // the addresses of a large group are alike
+		if load.quota != previousQuota || !slices.Equal(users[address], previous) { // the addresses of a large group are alike
 			previous = users[address]
-			load.attempts, load.busiest = busiestWindow(previous, e.began(), load.window)
+			load.attempts, load.busiest = busiestWindow(previous, e.countedFrom(address), e.began(), load.window)
 		}
 		for _, u := range previous {
 			if earlier, exists := highest[u.group]; !exists || load.usage() > earlier.usage() {
@@ -139,9 +142,26 @@ func (e *Evidence) highestLoads() map[*verdict.Group]addressLoad {
 	return highest
 }
 
-// busiestWindow returns the most attempts of an address within a window that ended after since. If several groups use
-// the address, it also names the one that made more than half of those.
-func busiestWindow(users []addressUser, since time.Time, window time.Duration) (most float64, busiest string) {
+// countedFrom returns since when brokers have counted the attempts of an address: they do so only while it has a rate, and a
+// new process starts from 0.
+func (e *Evidence) countedFrom(address netip.Addr) time.Time {
+	hasRate := func(s *plan.State) bool {
+		_, _, isSet := addressQuota(s.Quotas(), address)
+		return isSet
+	}
+	first := e.Plan.Latest(e.Step, func(s *plan.Step) bool {
+		startsBroker := s.Does.Starts && slices.ContainsFunc(e.Plan.Lab.ClientBrokers(), s.IsAbout)
+		return startsBroker || !hasRate(s.Before)
+	})
+	if first == nil {
+		return time.Time{}
+	}
+	return e.StepStarts[first.Number-1]
+}
+
+// busiestWindow returns the most attempts of an address within a window that began after from and ended after since. If
+// several groups use the address, it also names the one that made more than half of those.
+func busiestWindow(users []addressUser, from, since time.Time, window time.Duration) (most float64, busiest string) {
 	type sample struct {
 		at       time.Time
 		user     int
@@ -151,6 +171,9 @@ func busiestWindow(users []addressUser, since time.Time, window time.Duration) (
 	for i, u := range users {
 		unanswered := max(u.group.Opening-u.group.Open, 0) // the latest are still in their TCP handshake
 		for _, a := range slices.Backward(u.group.Attempts) {
+			if a.At.Before(from) {
+				break
+			}
 			left := min(unanswered, max(a.Count, 0))
 			unanswered -= left
 			samples = append(samples, sample{a.At, i, float64(a.Count-left) * u.share})

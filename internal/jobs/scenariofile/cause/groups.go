@@ -34,10 +34,8 @@ func wasRefusedByBroker(g *verdict.Group) bool { return g.Refused() && !g.FoundN
 // addressesOf returns how many of a group's clients a broker sees at each address. Behind an exec node, that is the
 // node's.
 func (e *Evidence) addressesOf(g *verdict.Group) map[netip.Addr]int {
-	for i := range e.Plan.Lab.Nodes {
-		if n := &e.Plan.Lab.Nodes[i]; n.Kind == topology.Exec && e.Plan.DependsOn(g.Spec, n.Name) {
-			return map[netip.Addr]int{e.State.Node(n.Name).Static.Addr(g.Spec.From.Addr().Is6()): g.Spec.Count}
-		}
+	if proxy := e.Plan.ProxyOf(g.Spec); proxy != "" {
+		return map[netip.Addr]int{e.State.Node(proxy).Static.Addr(g.Spec.From.Addr().Is6()): g.Spec.Count}
 	}
 	clients := map[netip.Addr]int{}
 	origins := g.Spec.Origins()

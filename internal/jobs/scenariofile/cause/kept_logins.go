@@ -7,6 +7,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -36,7 +37,9 @@ func keptLogins(e *Evidence) []verdict.Finding {
 // logins, has replaced the credential, or only denies the group's requests.
 func validCredentials(e *Evidence) []verdict.Finding {
 	return e.aboutSurvivors(func(g *verdict.Group, c *topology.Check) (verdict.Finding, bool) {
-		canLogIn := g.Spec.User.Name != "" && len(e.Plan.Obstacles(e.Step, g.Spec, e.hasExpired)) == 0
+		isAnonymous := g.Spec.User.Name == "" || e.Plan.Principal(e.State, g.Spec) == principal.Anonymous
+		hasCredential := !isAnonymous && g.Spec.Mechanism != "OAUTHBEARER" // a token is new for each login
+		canLogIn := hasCredential && len(e.Plan.Obstacles(e.Step, g.Spec, e.hasExpired)) == 0
 		if !canLogIn || countsTraffic(c) {
 			return verdict.Finding{}, false
 		}

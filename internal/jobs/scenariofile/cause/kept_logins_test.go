@@ -1,6 +1,10 @@
 package cause
 
-import "github.com/brokerlab/brokerlab/scenarios/fleet"
+import (
+	"testing"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+)
 
 // leakExamples are those of a group that is still connected although a condition expects that it is thrown out.
 func leakExamples() []example {
@@ -49,5 +53,17 @@ func leakExamples() []example {
 			},
 			want: "allow password [a] step 0",
 		},
+	}
+}
+
+func TestACertificateIsStillValidOnlyIfTheListenerAsksForIt(t *testing.T) {
+	for clientAuth, want := range map[string]string{"required": "allow certificate [a] step 0", "none": ""} {
+		e := inLastStep(t, brokerWith("ssl.client.auth: "+clientAuth)+"clients: {a: {count: 2, listener: SSL, user: alice}}\n",
+			connectGroup, "{for: 1s, assert: {a.failed: '> 0'}}")
+		e.Groups[0].Connected = 2
+		failAssert(e, 0)
+		if got := summarize(validCredentials(e)); got != want {
+			t.Errorf("with ssl.client.auth=%s, findings = %q, want %q", clientAuth, got, want)
+		}
 	}
 }

@@ -100,8 +100,11 @@ func (e *Evidence) limitFinding(same []reachedLimit) verdict.Finding {
 		what = fmt.Sprintf("the accept queue is full %s, with %s", placeOf(same), l.setting())
 	}
 	if len(harmed) > 0 && !fits {
-		verb := map[bool]string{true: "had to wait", false: "could not connect"}[l.kind == verdict.CauseRate]
-		what = fmt.Sprintf("%s %s: %s", harmed.Who(), verb, what)
+		who := harmed.Who() + " could not connect"
+		if l.kind == verdict.CauseRate { // it also delays clients that have connected since
+			who = harmed.Title() + " had to wait"
+		}
+		what = who + ": " + what
 	}
 	place := placeSentence(e.State.Node(l.broker).Place(l.key))
 	f := newFinding(l.kind, l.key, harmed, l.since, what, demand, e.holderSentence(l, users, harmed), l.origin, place)

@@ -200,8 +200,5 @@ func (b *brokerLimits) rates(seen []peaks.Arrival, began time.Time, accepting bo
 func (b *brokerLimits) window() time.Duration { return peaks.Window(b.Configs) }
 
 func (b *brokerLimits) number(key string, unset int64) int64 {
-	if n, err := strconv.ParseInt(b.Configs[key], 10, 64); err == nil {
-		return n
-	}
-	return unset
+	return kafkalimits.NumberIn(b.Configs, key, unset)
 }

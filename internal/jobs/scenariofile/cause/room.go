@@ -3,11 +3,14 @@ package cause
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/peaks"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -29,15 +32,16 @@ func limitsWithRoom(e *Evidence) []verdict.Finding {
 			continue
 		}
 		// Any metric but refused can also expect a failed login or a timer.
-		isAboutLimit := u.Condition.Metric.Name == "refused" || change != nil || shareOf(nearest) >= 0.5
+		metric := u.Condition.Metric.Name
+		cameNear := metric != "dropped" && slices.ContainsFunc(groups, hasTriedToConnect) && shareOf(nearest) >= 0.5
+		isAboutLimit := metric == "refused" || change != nil || cameNear
 		why := whyNotKeptOut(nearest, groups)
 		if !isAboutLimit || why == "" {
 			continue
 		}
 		f := newFinding(verdict.CauseRoom, nearest.Limit, groups, change,
 			"nothing kept out "+groups.Title()+": "+why,
-			fmt.Sprintf("The most seen in this step was %s, at %s", nearest.Seen(), nearest.Place()),
-			stepSentence(change))
+			e.seenSentence(nearest, groups), stepSentence(change))
 		f.Condition = u.Condition
 		f.IsWeak = true
 		found = appendOnce(found, &f)
@@ -61,22 +65,13 @@ func setsConnectionLimit(s *plan.Step) bool {
 	return slices.ContainsFunc(s.Configs, func(c topology.ConfigChange) bool { return peaks.IsLimit(c.Key) })
 }
 
-func (e *Evidence) hasAddressRate() bool {
-	for q := range e.State.Quotas() {
-		if q.Name == kafkalimits.IPCreationRate {
-			return true
-		}
-	}
-	return false
-}
-
-// nearestLimit returns the limit of the groups' brokers that has the least room, or max.connections if none is set. It
+// nearestLimit returns the limit of the groups that has the least room, or max.connections if they have none. It
 // returns nil if a limit that is set was not measured.
 func (e *Evidence) nearestLimit(groups verdict.Groups) *peaks.Peak {
 	limits := slices.DeleteFunc(slices.Clone(e.Peaks), func(p *peaks.Peak) bool {
-		usesBroker := func(g *verdict.Group) bool { return e.Plan.DependsOn(g.Spec, p.Broker) }
+		counts := func(g *verdict.Group) bool { return e.Plan.DependsOn(g.Spec, p.Broker) && e.appliesTo(p, g) }
 		isCandidate := p.SetTo != nil || p.Limit == kafkalimits.MaxConnections
-		return !isCandidate || !slices.ContainsFunc(groups, usesBroker)
+		return !isCandidate || !slices.ContainsFunc(groups, counts)
 	})
 	if len(limits) == 0 || slices.ContainsFunc(limits, func(p *peaks.Peak) bool { return p.MostSeen == nil }) {
 		return nil
@@ -85,6 +80,32 @@ func (e *Evidence) nearestLimit(groups verdict.Groups) *peaks.Peak {
 		return cmp.Or(cmp.Compare(shareOf(a), shareOf(b)), cmp.Compare(*a.MostSeen, *b.MostSeen))
 	})
 }
+
+// appliesTo reports whether a limit of a group's broker counts its connections.
+func (e *Evidence) appliesTo(p *peaks.Peak, g *verdict.Group) bool {
+	switch p.Limit {
+	case kafkalimits.MaxConnections, kafkalimits.CreationRate:
+		return true
+	case kafkalimits.MaxSSLConnections:
+		return strings.HasSuffix(g.Spec.Listener.Protocol, "SSL")
+	case kafkalimits.PerIPOverrides:
+		return !p.Addr().IsValid() || e.addressesOf(g)[p.Addr()] > 0
+	case kafkalimits.MaxPerIP:
+		return !onlyFrom(g, slices.Collect(maps.Keys(e.overridesOf(e.State, p.Broker))))
+	}
+	return strings.HasPrefix(p.Limit, serverconfig.Prefix(g.Spec.Listener.Name))
+}
+
+// seenSentence has the count of a limit, unless that is of an address of other clients.
+func (e *Evidence) seenSentence(p *peaks.Peak, groups verdict.Groups) string {
+	isFromThere := func(g *verdict.Group) bool { return e.addressesOf(g)[p.Addr()] > 0 }
+	if p.Address != "" && !slices.ContainsFunc(groups, isFromThere) {
+		return ""
+	}
+	return fmt.Sprintf("The most seen in this step was %s, at %s", p.Seen(), p.Place())
+}
+
+func hasTriedToConnect(g *verdict.Group) bool { return attempts(g) > 0 }
 
 // shareOf returns how much of a measured limit was used. It is negative if the limit is not set.
 func shareOf(p *peaks.Peak) float64 {
@@ -97,12 +118,12 @@ func shareOf(p *peaks.Peak) float64 {
 // whyNotKeptOut says why a limit has kept none of the groups out. It returns "" if the numbers do not show that.
 func whyNotKeptOut(p *peaks.Peak, groups verdict.Groups) string {
 	if p.SetTo == nil {
-		return "no connection limit is set"
+		return "no connection limit applies"
 	}
 	setting := fmt.Sprintf("%s=%d", p.Limit, *p.SetTo)
 	hasRoom := *p.MostSeen <= p.Admits()
 	evicts := p.Limit == kafkalimits.MaxConnections || p.Limit == kafkalimits.MaxSSLConnections
-	hasTried := slices.ContainsFunc(groups, func(g *verdict.Group) bool { return attempts(g) > 0 })
+	hasTried := slices.ContainsFunc(groups, hasTriedToConnect)
 	switch isRate := p.WindowSeconds > 0; {
 	case hasRoom && isRate:
 		return fmt.Sprintf("%s admits %d new connections in %d s", setting, p.Admits(), p.WindowSeconds)

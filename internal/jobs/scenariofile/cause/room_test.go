@@ -33,8 +33,9 @@ func TestALimitWithRoomIsACauseOnlyIfTheConditionIsAboutIt(t *testing.T) {
 		steps []string
 		want  string
 	}{
-		{"drops, far from the limit", 50, []string{connectGroup, expectDrops}, ""},
-		{"drops, near the limit", 6, []string{connectGroup, expectDrops}, found + "0"},
+		{"waiting clients, far from the limit", 50, []string{"{connect: a, until: {waiting: 2}}"}, ""},
+		{"waiting clients, near the limit", 6, []string{"{connect: a, until: {waiting: 2}}"}, found + "0"},
+		{"drops, near the limit", 6, []string{connectGroup, expectDrops}, ""},
 		{"drops after a step has set it", 50, []string{connectGroup, "{config: {broker1: {max.connections.per.ip: 50}}}", expectDrops}, found + "2"},
 		{"drops after another change", 6, []string{connectGroup, "{cut: [dc, broker1]}", expectDrops}, ""},
 		{"refusals after a restart", 6, []string{connectGroup, "{restart: broker1, until: {refused: '> 0'}}"}, found + "0"},
@@ -45,6 +46,22 @@ func TestALimitWithRoomIsACauseOnlyIfTheConditionIsAboutIt(t *testing.T) {
 		admittedDespite(c.limit)(e)
 		if got := summarize(limitsWithRoom(e)); got != c.want {
 			t.Errorf("expecting %s: findings = %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestALimitOfOtherClientsIsNotTheNearest(t *testing.T) {
+	for _, other := range []peaks.Peak{
+		{Limit: "listener.name.ssl.max.connections"},
+		{Limit: "max.ssl.connections"},
+		{Limit: "max.connections.per.ip.overrides", Address: "10.1.0.8"},
+	} {
+		e := inLastStep(t, oneBroker+natGroup, "{connect: a, until: {refused: '> 0'}}")
+		admittedDespite(50)(e)
+		other.Broker, other.SetTo, other.MostSeen = "broker1", new(int64(4)), new(int64(3))
+		e.Peaks = append(e.Peaks, &other)
+		if got, want := summarize(limitsWithRoom(e)), "room max.connections.per.ip [a] step 0"; got != want {
+			t.Errorf("beside %s: findings = %q, want %q", other.Limit, got, want)
 		}
 	}
 }

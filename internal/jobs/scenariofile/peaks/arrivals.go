@@ -2,11 +2,10 @@ package peaks
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 )
 
 // Arrival is one sample of the kernel's totals of a broker's new connections.
@@ -55,14 +54,8 @@ func MostArrivals(samples []Arrival, ports []uint16, since time.Time, window tim
 
 // Window returns the shortest time over which a broker with these configs measures a rate.
 func Window(configs map[string]string) time.Duration {
-	number := func(key string, unset int64) int64 {
-		if n, err := strconv.ParseInt(strings.TrimSpace(configs[key]), 10, 64); err == nil {
-			return n
-		}
-		return unset
-	}
-	samples := max(number("quota.window.num", 11)-1, 1)
-	return time.Duration(samples*number("quota.window.size.seconds", 1)) * time.Second
+	samples := max(kafkalimits.NumberIn(configs, "quota.window.num", 11)-1, 1)
+	return time.Duration(samples*kafkalimits.NumberIn(configs, "quota.window.size.seconds", 1)) * time.Second
 }
 
 // RateListeners returns the ports and names of the listeners whose new connections count against a rate.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
+	"github.com/brokerlab/brokerlab/internal/base/sockdiag"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
@@ -55,25 +55,23 @@ type Broker struct {
 
 // AddSockets takes the sockets that the broker has accepted. They include those of other brokers on a listener that the lab
 // has added, which the samples lack.
-func (b *Broker) AddSockets(described *protocol.DescribeLimitsResponse, isRunner func(netip.Addr) bool) {
-	var listeners []observe.Listener
-	for i := range described.Listeners {
-		switch l := &described.Listeners[i]; {
-		case l.Connections == kafkalimits.Unknown:
-			return // then those of the addresses are unknown too
-		case l.ListenerName != plan.RunnerListener:
-			listeners = append(listeners,
-				observe.Listener{Name: l.ListenerName, Protocol: l.SecurityProtocol, Kernel: observe.Exactly(l.Connections)})
+func (b *Broker) AddSockets(accepted []sockdiag.Socket) {
+	b.addresses = map[netip.Addr]int64{}
+	described := kafkalimits.FromProperties(b.Configs, nil).Listeners // without the controller's
+	listeners := make([]observe.Listener, len(described))
+	for i := range described {
+		l := &described[i]
+		listeners[i] = observe.Listener{Name: l.ListenerName, Protocol: l.SecurityProtocol, Kernel: observe.Exactly(0)}
+	}
+	for k := range accepted {
+		s := &accepted[k]
+		isAtPort := func(l protocol.DescribeLimitsResponseListener) bool { return l.Port == int32(s.Local.Port()) }
+		if i := slices.IndexFunc(described, isAtPort); i >= 0 {
+			listeners[i].Kernel.N++
+			b.addresses[s.Remote.Addr().WithZone("")]++
 		}
 	}
 	b.Open.Add(listeners)
-	b.addresses = map[netip.Addr]int64{}
-	for i := range described.Addresses {
-		a := &described.Addresses[i]
-		if addr, err := netip.ParseAddr(a.Address); err == nil && !isRunner(addr) {
-			b.addresses[addr] = a.Connections
-		}
-	}
 }
 
 // Peaks returns a peak for each limit of the broker, set or not. The step began at since.

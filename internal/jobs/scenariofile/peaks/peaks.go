@@ -50,6 +50,8 @@ func (p *Peak) Addr() netip.Addr { return kafkalimits.HostLimit{Host: p.Address}
 // Admits returns how many connections a limit that is set admits: at one time, or for a rate within its window.
 func (p *Peak) Admits() int64 { return *p.SetTo * max(p.WindowSeconds, 1) }
 
+func (p *Peak) isOfListener() bool { return strings.HasPrefix(p.Limit, "listener.name.") }
+
 // seen returns MostSeen, or -1 if that was not measured.
 func (p *Peak) seen() int64 { return *cmp.Or(p.MostSeen, new(int64(-1))) }
 
@@ -92,12 +94,12 @@ func compareRows(a, b *Peak) int {
 // Table has a row for each value that a limit had on any broker, and for each override.
 type Table []*Peak
 
-// With returns the table with more peaks. Of two equal ones, it keeps the earlier. It leaves out a limit that is not set
-// and has had no connection.
+// With returns the table with more peaks. Of two equal ones, it keeps the earlier. It leaves out a listener without a
+// limit or a connection.
 func (t Table) With(more ...*Peak) Table {
 	for _, p := range more {
 		switch i, has := slices.BinarySearchFunc(t, p, compareRows); {
-		case p.SetTo == nil && p.seen() == 0:
+		case p.isOfListener() && p.SetTo == nil && p.seen() == 0:
 		case !has:
 			t = slices.Insert(t, i, p)
 		case p.seen() > t[i].seen():

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/base/sockdiag"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -25,11 +25,12 @@ func brokerWith(configs map[string]string) *Broker {
 }
 
 func addSockets(b *Broker, counts map[string]int64) {
-	described := &protocol.DescribeLimitsResponse{}
-	for address, n := range counts {
-		described.Addresses = append(described.Addresses, protocol.DescribeLimitsResponseAddress{Address: address, Connections: n})
+	var accepted []sockdiag.Socket
+	for remote, n := range counts {
+		s := sockdiag.Socket{Local: netip.MustParseAddrPort("192.0.2.10:9093"), Remote: netip.AddrPortFrom(netip.MustParseAddr(remote), 1)}
+		accepted = append(accepted, slices.Repeat([]sockdiag.Socket{s}, int(n))...)
 	}
-	b.AddSockets(described, func(a netip.Addr) bool { return a == netip.MustParseAddr("192.0.2.254") })
+	b.AddSockets(accepted)
 }
 
 // rowsOf returns the rows of a limit as text.
@@ -74,11 +75,11 @@ func TestWhatWasNotCountedIsNotZero(t *testing.T) {
 	}
 }
 
-func TestTheBusiestAddressIsNeitherTheRunnersNorOneWithAnOverride(t *testing.T) {
+func TestTheBusiestAddressIsNotOneWithAnOverride(t *testing.T) {
 	b := brokerWith(map[string]string{
 		"max.connections.per.ip": "8", "max.connections.per.ip.overrides": "[fd00::7]:50, nat.example:3",
 	})
-	addSockets(b, map[string]int64{"fd00:0:0:0:0:0:0:7": 30, "192.0.2.254": 20, "10.1.0.9": 4, "10.1.0.8": 4, "10.1.0.1": 3})
+	addSockets(b, map[string]int64{"fd00:0:0:0:0:0:0:7": 30, "10.1.0.9": 4, "10.1.0.8": 4, "10.1.0.1": 3})
 	table := Table{}.With(b.Peaks(time.Time{})...)
 	expectRows(t, table, "max.connections.per.ip", "8|4|10.1.0.8, step 0")
 	expectRows(t, table, "max.connections.per.ip.overrides", "50|30|fd00::7, step 0", "3|not measured|nat.example")

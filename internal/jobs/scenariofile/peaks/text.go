@@ -120,7 +120,7 @@ func layOut(rows [][]string) string {
 // isDetail reports whether only the whole table has a row: that of a listener without a limit of its own, unless it counts
 // open connections and differs from the broker's.
 func (t Table) isDetail(p *Peak) bool {
-	if p.SetTo != nil || !strings.HasPrefix(p.Limit, "listener.name.") {
+	if p.SetTo != nil || !p.isOfListener() {
 		return false
 	}
 	repeats := func(other *Peak) bool { return other.Limit == kafkalimits.MaxConnections && other.seen() == p.seen() }

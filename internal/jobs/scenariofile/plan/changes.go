@@ -99,11 +99,29 @@ func (p *Plan) DependsOn(c *topology.Clients, node string) bool {
 	n := p.File.NodeNamed(node)
 	broker := p.File.NodeNamed(c.Broker)
 	if n.Kind == topology.Exec {
-		host, _ := advertisedAt(broker, c.Listener.Name)
-		isAddress := func(a netip.Addr) bool { return a.String() == host }
-		return movesRecords(c) && (strings.EqualFold(host, node) || slices.ContainsFunc(n.Addresses, isAddress))
+		return p.isSentTo(c, n)
 	}
 	return n.ClusterName() == broker.ClusterName() && !slices.Contains(p.File.ClientBrokers(), node)
+}
+
+// isSentTo reports whether a group's broker advertises an exec node, and its clients follow that.
+func (p *Plan) isSentTo(c *topology.Clients, n *topology.Node) bool {
+	host, _ := advertisedAt(p.File.NodeNamed(c.Broker), c.Listener.Name)
+	isAddress := func(a netip.Addr) bool { return a.String() == host }
+	return movesRecords(c) && (strings.EqualFold(host, n.Name) || slices.ContainsFunc(n.Addresses, isAddress))
+}
+
+// ProxyOf returns the exec node through which a group's lasting connections go, or "". An application leaves the node of
+// its bootstrap for the advertised address.
+func (p *Plan) ProxyOf(c *topology.Clients) string {
+	for i := range p.File.Nodes {
+		n := &p.File.Nodes[i]
+		staysThere := c.App == nil && slices.Contains(bootstrapNodes(c), n.Name)
+		if n.Kind == topology.Exec && (staysThere || p.isSentTo(c, n)) {
+			return n.Name
+		}
+	}
+	return ""
 }
 
 // windowOfNewRecords returns the window of a consumer group's quota if a step connects a producer of the group's topic,
