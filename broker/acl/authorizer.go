@@ -56,9 +56,9 @@ func (a *Authorizer) isSuperUser(principal string) bool {
 	return ok
 }
 
-// probeResourceName is the made-up name that Kafka authorizes first when it checks access to any resource of a type
+// ProbeResourceName is the made-up name that Kafka authorizes first when it checks access to any resource of a type
 // (Authorizer.authorizeByResourceType).
-const probeResourceName = "hardcode"
+const ProbeResourceName = "hardcode"
 
 // AuthorizeByType reports whether a principal may perform op on at least one resource of type t. An idempotent producer
 // needs this for WRITE on topics. The method follows Kafka's Authorizer.authorizeByResourceType, with the fix for
@@ -66,7 +66,7 @@ const probeResourceName = "hardcode"
 // ACLs whose operation is op or ALL. The search ignores implied operations, so an ACL for READ does not count for
 // DESCRIBE.
 func (a *Authorizer) AuthorizeByType(principal string, client netip.Addr, op Operation, t ResourceType) bool {
-	if a.Authorize(Query{Principal: principal, Client: client, Operation: op, Type: t, Name: probeResourceName}) {
+	if a.Authorize(Query{Principal: principal, Client: client, Operation: op, Type: t, Name: ProbeResourceName}) {
 		return true
 	}
 	return a.Index.allowsAnyResource(principal, client, op, t)

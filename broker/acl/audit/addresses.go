@@ -123,6 +123,9 @@ type parsedHost struct {
 	prefix netip.Prefix // set for an exactHost and a cidrHost
 }
 
+// isScoped reports whether the host is one link-local or site-local IPv6 address.
+func (h parsedHost) isScoped() bool { return h.kind == exactHost && isScoped(h.addr) }
+
 // parseHost parses an ACL's host. An invalid CIDR range, or an address that is not spelled as Java prints it, has the
 // kind unmatchableHost.
 func parseHost(text string) parsedHost {
@@ -179,7 +182,7 @@ func partitionAddresses(hosts []parsedHost) []addressClass {
 		if next := hostRange.Last.Next(); next.IsValid() {
 			starts = append(starts, next)
 		}
-		if host.kind == exactHost && isScoped(host.addr) {
+		if host.isScoped() {
 			if host.addr.Zone() != "" {
 				zoned = append(zoned, addressClass{hostRange, host.addr})
 			}

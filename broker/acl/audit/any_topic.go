@@ -2,6 +2,7 @@ package audit
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
@@ -12,91 +13,149 @@ import (
 // (Authorizer.authorizeByResourceType). The result does not always follow from the decisions on the individual topics.
 const AtLeastOne = "(at least one)"
 
-// compareAnyTopic records changes for the principals that gain or lose the permission to write to at least one topic
+// compareAnyTopic returns changes for the principals that gain or lose the permission to write to at least one topic
 // (see [AtLeastOne]). It returns [ErrTooMany] if the comparison exceeds maxDecisions.
-func (d *differ) compareAnyTopic() error {
-	// Collect the hosts and the number of the WRITE and ALL ACLs on topics, by principal.
-	hosts := map[string][]parsedHost{}
-	aclCounts := map[string]int{}
-	for _, acls := range [][]acl.Binding{d.oldPolicy.Rules, d.newPolicy.Rules} {
-		for _, b := range acls {
-			if b.Type == acl.Topic && (b.Operation == acl.Write || b.Operation == acl.All) {
-				hosts[b.Principal] = append(hosts[b.Principal], parseHost(b.Host))
-				aclCounts[b.Principal]++
-			}
+func (d *differ) compareAnyTopic() ([]Change, error) {
+	writes := newWriteIndex(d.oldPolicy, d.newPolicy)
+	mayChange := d.newWriteFilter()
+	var changes []Change
+	for _, principal := range d.affectedWriters(writes) {
+		patterns := writes.decidingPatterns(principal)
+		groups, err := d.clients.split(writes.sets(patterns, principal))
+		if err != nil {
+			return nil, err
 		}
-	}
-	for _, principal := range d.affectedWriters(hosts) {
-		classes := partitionAddresses(slices.Concat(hosts[principal], hosts[acl.Everybody]))
-		// For each class, AuthorizeByType makes one decision and may then search all these ACLs.
-		d.evaluations += len(classes) * (1 + aclCounts[principal] + aclCounts[acl.Everybody])
-		if d.evaluations > maxDecisions {
-			return ErrTooMany
+		groups = slices.DeleteFunc(groups, func(g clientGroup) bool { return !mayChange(principal, g.client) })
+		// AuthorizeByType may search all patterns for each group.
+		if err := d.clients.charge((1 + len(groups)) * len(patterns)); err != nil {
+			return nil, err
 		}
-		d.compareAnyTopicFor(principal, classes)
+		changes = append(changes, d.compareAnyTopicFor(principal, groups)...)
 	}
-	return nil
+	return changes, nil
 }
 
-// compareAnyTopicFor records up to two [AtLeastOne] changes for a principal: one with the addresses that gain the
+// newWriteFilter returns a function that reports whether a client may gain or lose the permission to write to at least
+// one topic. That needs another decision on [acl.ProbeResourceName], or a changed WRITE or ALL ACL that matches the
+// client. The function is much faster than the search of AuthorizeByType.
+func (d *differ) newWriteFilter() func(principal string, client netip.Addr) bool {
+	probe := acl.Pattern{Type: acl.Topic, Name: acl.ProbeResourceName, Kind: acl.Literal}
+	var changed Policy // allows the probe to the clients that a changed ACL matches
+	for _, b := range d.changedBindings {
+		if isTopicWrite(b) {
+			b.Pattern, b.Permission = probe, acl.Allow
+			changed.Rules = append(changed.Rules, b)
+		}
+	}
+	matches := changed.Authorizer()
+	return func(principal string, client netip.Addr) bool {
+		q := acl.Query{Principal: principal, Client: client, Operation: acl.Write, Type: probe.Type, Name: probe.Name}
+		return matches.Authorize(q) || d.before.Authorize(q) != d.after.Authorize(q)
+	}
+}
+
+// isTopicWrite reports whether an ACL counts for [AtLeastOne].
+func isTopicWrite(b acl.Binding) bool {
+	return b.Type == acl.Topic && (b.Operation == acl.Write || b.Operation == acl.All)
+}
+
+// compareAnyTopicFor returns up to two [AtLeastOne] changes for a principal: one with the addresses that gain the
 // permission, and one with the addresses that lose it.
-func (d *differ) compareAnyTopicFor(principal string, classes []addressClass) {
-	template := Change{Principal: principal, Resource: Resource{Type: acl.Topic, Name: AtLeastOne}}
-	var gained, lost *Change
-	for _, c := range classes {
-		allowedBefore := d.before.AuthorizeByType(principal, c.client, acl.Write, acl.Topic)
-		allowedAfter := d.after.AuthorizeByType(principal, c.client, acl.Write, acl.Topic)
-		template.Witness = c.client // the sample address
-		template.Allowed, template.Denied = nil, nil
+func (d *differ) compareAnyTopicFor(principal string, groups []clientGroup) (changes []Change) {
+	var gaining, losing []clientGroup
+	for _, group := range groups {
+		allowedBefore := d.before.AuthorizeByType(principal, group.client, acl.Write, acl.Topic)
+		allowedAfter := d.after.AuthorizeByType(principal, group.client, acl.Write, acl.Topic)
 		switch {
 		case allowedAfter && !allowedBefore:
-			template.Allowed = []acl.Operation{acl.Write}
-			gained = appendRange(gained, template, c.Range)
+			gaining = append(gaining, group)
 		case allowedBefore && !allowedAfter:
-			template.Denied = []acl.Operation{acl.Write}
-			lost = appendRange(lost, template, c.Range)
+			losing = append(losing, group)
 		}
 	}
-	for _, c := range []*Change{gained, lost} {
-		if c != nil {
-			c.Ranges = mergeClientRanges(c.Ranges)
-			d.changes = append(d.changes, *c)
-		}
+	anyTopic := Resource{Type: acl.Topic, Name: AtLeastOne}
+	if len(gaining) > 0 {
+		changes = append(changes, d.newChange(principal, anyTopic, gaining, operationChange{allowed: 1 << acl.Write}))
 	}
+	if len(losing) > 0 {
+		changes = append(changes, d.newChange(principal, anyTopic, losing, operationChange{denied: 1 << acl.Write}))
+	}
+	return changes
 }
 
-// appendRange appends r to the ranges of the change c, and returns c. If c is nil, it appends to a new copy of the
-// template and returns that copy.
-func appendRange(c *Change, template Change, r Range) *Change {
-	if c == nil {
-		c = &template
-	}
-	c.Ranges = append(c.Ranges, r)
-	return c
-}
-
-// affectedWriters returns the sorted principals whose permission to write to at least one topic may have changed. The
-// hosts map is used only for its keys, which are the principals that have WRITE or ALL ACLs on topics.
-func (d *differ) affectedWriters(hosts map[string][]parsedHost) []string {
+// affectedWriters returns the sorted principals whose permission to write to at least one topic may have changed.
+func (d *differ) affectedWriters(writes *writeIndex) []string {
 	affected := map[string]struct{}{}
-	affectsAll := d.allowEveryoneChanged
+	affectsAll := d.oldPolicy.AllowEveryone != d.newPolicy.AllowEveryone
+	// With allow.everyone.if.no.acl.found, the first or the last ACL of a topic can affect every principal.
+	usesAllowEveryone := d.oldPolicy.AllowEveryone || d.newPolicy.AllowEveryone
 	for p, principals := range d.changedACLs {
 		if p.Type != acl.Topic {
 			continue
 		}
 		maps.Copy(affected, principals)
 		_, hasWildcardPrincipal := principals[acl.Everybody]
-		affectsAll = affectsAll || hasWildcardPrincipal || d.usesAllowEveryone
+		affectsAll = affectsAll || hasWildcardPrincipal || usesAllowEveryone
 	}
 	if affectsAll {
 		affected[SomebodyElse] = struct{}{}
-		for principal := range hosts {
-			affected[principal] = struct{}{}
+		for _, byPrincipal := range writes.setsByPattern {
+			for principal := range byPrincipal {
+				affected[principal] = struct{}{}
+			}
 		}
 	}
-	for _, principal := range d.changedSuperUsers {
-		affected[principal] = struct{}{}
-	}
+	maps.Copy(affected, d.changedSuperUsers)
 	delete(affected, acl.Everybody)
 	return slices.Sorted(maps.Keys(affected))
+}
+
+// writeIndex indexes the WRITE and ALL ACLs on topics.
+type writeIndex struct {
+	*patternIndex
+
+	// candidates holds, by principal, the topic names and prefixes that may give it the permission.
+	candidates map[string][]string
+	// shared holds the patterns that count for every principal.
+	shared map[acl.Pattern]struct{}
+}
+
+func newWriteIndex(oldPolicy, newPolicy *Policy) *writeIndex {
+	x := &writeIndex{
+		candidates: map[string][]string{acl.Everybody: {acl.ProbeResourceName}}, shared: map[acl.Pattern]struct{}{},
+	}
+	onlyWrites := func(p *Policy) *Policy {
+		writes := &Policy{}
+		for _, b := range p.Rules {
+			if !isTopicWrite(b) {
+				continue
+			}
+			writes.Rules = append(writes.Rules, b)
+			// Any scoped host adds sample addresses with a zone, one of which may be the witness.
+			if b.Permission != acl.Deny || parseHost(b.Host).isScoped() {
+				x.candidates[b.Principal] = append(x.candidates[b.Principal], b.Name)
+			}
+		}
+		return writes
+	}
+	x.patternIndex = newPatternIndex(onlyWrites(oldPolicy), onlyWrites(newPolicy))
+	x.addCovering(x.shared, x.candidates[acl.Everybody])
+	return x
+}
+
+// decidingPatterns returns the patterns whose ACLs can decide whether a principal may write to at least one topic: those
+// that cover a candidate of the principal or of User:*. A DENY on another topic takes nothing away.
+func (x *writeIndex) decidingPatterns(principal string) []acl.Pattern {
+	patterns := maps.Clone(x.shared)
+	x.addCovering(patterns, x.candidates[principal])
+	return slices.Collect(maps.Keys(patterns))
+}
+
+// addCovering adds the patterns that cover one of the topic names to a set.
+func (x *writeIndex) addCovering(patterns map[acl.Pattern]struct{}, names []string) {
+	for _, name := range names {
+		for _, p := range x.coveringPatterns(acl.Topic, name) {
+			patterns[p] = struct{}{}
+		}
+	}
 }

@@ -32,9 +32,9 @@ type changeEffect struct {
 }
 
 // effect returns the key by which changes are grouped and compared. See [changeEffect].
-func (c *Change) effect() changeEffect {
-	key := appendKey(nil, c.Ranges, c.Allowed)
-	key = appendKey(key, nil, c.Denied)
+func (c *Change) effect(keys rangeKeys) changeEffect {
+	key := keys.appendKey(nil, c.Ranges, c.Allowed)
+	key = keys.appendKey(key, nil, c.Denied)
 	return changeEffect{
 		principal:    c.Principal,
 		resourceType: c.Resource.Type,
@@ -63,13 +63,14 @@ func GroupChanges(changes []Change) []ChangeGroup {
 	for changeIndex := range indexes {
 		indexes[changeIndex] = changeIndex
 	}
-	effectOf := func(i int) changeEffect { return changes[i].effect() }
+	keys := newRangeKeys()
+	effectAt := func(i int) changeEffect { return changes[i].effect(keys) }
 	reasonsOf := func(i int) [2]reasonKey {
 		return [2]reasonKey{newReasonKey(changes[i].Before), newReasonKey(changes[i].After)}
 	}
 	widerFirst := func(i, j int) int { return compareWiderFirst(changes[i].Resource, changes[j].Resource) }
 	var groups []ChangeGroup
-	for _, members := range groupBy(indexes, effectOf) {
+	for _, members := range groupBy(indexes, effectAt) {
 		group := ChangeGroup{Members: members}
 		for _, sameReasons := range groupBy(members, reasonsOf) {
 			slices.SortFunc(sameReasons, widerFirst)

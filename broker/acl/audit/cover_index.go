@@ -44,7 +44,7 @@ func newCoverIndex(acls []acl.Binding, hosts []parsedHost) *coverIndex {
 		switch h := hosts[i]; {
 		case h.kind == anyHost:
 			table.wildcard = append(table.wildcard, i)
-		case h.kind == exactHost && isScoped(h.addr):
+		case h.isScoped():
 			table.scoped[h.addr] = append(table.scoped[h.addr], i)
 		case h.kind != unmatchableHost:
 			table.ranges[h.prefix] = append(table.ranges[h.prefix], i)
@@ -117,7 +117,7 @@ func (t *hostTable) visitCovering(host parsedHost, yield func(int) bool) bool {
 	if host.kind == anyHost {
 		return true
 	}
-	if host.kind == exactHost && isScoped(host.addr) && !yieldAll(t.scoped[host.addr]) {
+	if host.isScoped() && !yieldAll(t.scoped[host.addr]) {
 		return false
 	}
 	// Look up the host's enclosing range for each prefix length that is in use.

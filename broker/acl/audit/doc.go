@@ -4,6 +4,6 @@
 //
 // The analysis uses equivalence classes. The hosts of the ACLs split each address family into ranges within which all
 // decisions are the same, and the patterns split the resource names in the same way. It is therefore enough to evaluate
-// one address and one name from each class. These decisions are always made by [acl.Authorizer], not by a second
-// implementation in this package.
+// one address and one name from each class. Classes with ACLs of the same content, such as blocked addresses, share one
+// evaluation. The decisions are always made by [acl.Authorizer], not by a second implementation in this package.
 package audit

@@ -15,8 +15,7 @@ type evaluator struct {
 	// before44 decides as Kafka before 4.4 does. It is nil unless the option Before44 is set and some ACL has a valid
 	// CIDR host.
 	before44 *acl.Authorizer
-	// evaluations counts the address classes evaluated so far, which maxDecisions limits.
-	evaluations int
+	clients  clientGrouper
 }
 
 // newEvaluator returns an evaluator for a policy. It builds a second authorizer for Kafka before 4.4 only if the
@@ -53,7 +52,7 @@ func (e *evaluator) minPairCount(resources []Resource) (count int) {
 		principalCount := 0
 		for _, p := range e.patternIndex.coveringPatterns(r.Type, r.Name) {
 			// minus one, because User:* may be among them and gets no row
-			principalCount = max(principalCount, len(e.patternIndex.hostsByPattern[p])-1)
+			principalCount = max(principalCount, len(e.patternIndex.setsByPattern[p])-1)
 		}
 		count += principalCount
 	}
@@ -67,11 +66,11 @@ func (e *evaluator) reportProgress(done, total int) {
 	}
 }
 
-// classResult holds the operations that are allowed from one address class, as bit fields. The allowed field is the
+// classResult holds the operations that are allowed from one group of clients, as bit fields. The allowed field is the
 // result on Kafka 4.4, and the before44 field the result on earlier releases. The two are equal if the evaluator has no
 // before44 authorizer.
 type classResult struct {
-	addressClass
+	clientGroup
 
 	allowed, before44 int32
 }
@@ -82,18 +81,17 @@ func (r classResult) allowedBefore44() int32 { return r.before44 }
 // differs reports whether Kafka before 4.4 allows other operations than Kafka 4.4.
 func (r classResult) differs() bool { return r.allowed != r.before44 }
 
-// evaluate returns the operations that a principal may perform on r, for each address class. The patterns parameter
-// lists the patterns that cover r. It returns [ErrTooMany] once the evaluator has exceeded maxDecisions.
+// evaluate returns the operations that a principal may perform on r, for each group of clients. The patterns
+// parameter lists the patterns that cover r. It returns [ErrTooMany] once the evaluator has exceeded maxDecisions.
 func (e *evaluator) evaluate(r Resource, patterns []acl.Pattern, principal string) ([]classResult, error) {
-	classes := partitionAddresses(e.patternIndex.hosts(patterns, principal))
-	e.evaluations += len(classes)
-	if e.evaluations > maxDecisions {
-		return nil, ErrTooMany
+	groups, err := e.clients.split(e.patternIndex.sets(patterns, principal))
+	if err != nil {
+		return nil, err
 	}
-	results := make([]classResult, len(classes))
-	for i, c := range classes {
+	results := make([]classResult, len(groups))
+	for i, c := range groups {
 		bits := allowedBits(e.authorizer, principal, c.client, r)
-		results[i] = classResult{addressClass: c, allowed: bits, before44: bits}
+		results[i] = classResult{clientGroup: c, allowed: bits, before44: bits}
 		if e.before44 != nil {
 			results[i].before44 = allowedBits(e.before44, principal, c.client, r)
 		}
@@ -102,28 +100,37 @@ func (e *evaluator) evaluate(r Resource, patterns []acl.Pattern, principal strin
 }
 
 // groupIntoGrants returns one Grant for each distinct set of operations in the results. The "allowed" parameter selects
-// which of a result's two bit fields to use.
-func groupIntoGrants(t acl.ResourceType, results []classResult, allowed func(classResult) int32) []Grant {
+// which of a result's two bit fields to use. The addresses from which nothing is allowed are left out, unless
+// includeDenied is set.
+func (e *evaluator) groupIntoGrants(
+	t acl.ResourceType, results []classResult, allowed func(classResult) int32, includeDenied bool,
+) []Grant {
 	var grants []Grant
 	for _, group := range groupBy(results, allowed) {
-		ops := operationsFromBits(t, allowed(group[0]))
-		grants = append(grants, Grant{Ranges: mergeResultRanges(group), Allowed: ops})
+		if bits := allowed(group[0]); bits != 0 || includeDenied {
+			grants = append(grants, Grant{Ranges: e.mergeResultRanges(group), Allowed: operationsFromBits(t, bits)})
+		}
 	}
 	return grants
 }
 
 // mergeResultRanges returns the merged address ranges of the results.
-func mergeResultRanges(results []classResult) []Range {
-	ranges := make([]Range, len(results))
+func (e *evaluator) mergeResultRanges(results []classResult) []Range {
+	groups := make([]clientGroup, len(results))
 	for i, result := range results {
-		ranges[i] = result.Range
+		groups[i] = result.clientGroup
 	}
-	return mergeClientRanges(ranges)
+	return e.clients.ranges(groups)
 }
 
 // groupBy puts items with equal keys together, in the order in which the keys first appear.
 func groupBy[T any, K comparable](items []T, key func(T) K) [][]T {
-	var groups [][]T
+	_, groups := groupWithKeys(items, key)
+	return groups
+}
+
+// groupWithKeys is like [groupBy], but also returns the key of each group.
+func groupWithKeys[T any, K comparable](items []T, key func(T) K) (keys []K, groups [][]T) {
 	index := map[K]int{}
 	for _, item := range items {
 		k := key(item)
@@ -131,22 +138,10 @@ func groupBy[T any, K comparable](items []T, key func(T) K) [][]T {
 		if !ok {
 			i = len(groups)
 			index[k] = i
+			keys = append(keys, k)
 			groups = append(groups, nil)
 		}
 		groups[i] = append(groups[i], item)
 	}
-	return groups
-}
-
-// appendKey appends an encoding of the address ranges and operations to a map key, and returns the extended key.
-// Different ranges or operations give different encodings.
-func appendKey(key []byte, ranges []Range, ops []acl.Operation) []byte {
-	for _, r := range ranges {
-		key = append(r.First.AppendTo(key), '-')
-		key = append(r.Last.AppendTo(key), ',')
-	}
-	for _, op := range ops {
-		key = append(key, byte(op))
-	}
-	return append(key, ';')
+	return keys, groups
 }

@@ -72,7 +72,7 @@ func foldHosts(texts []string) []string {
 			hasWildcard = true
 		case h.kind == unmatchableHost:
 			unmatchable = append(unmatchable, text)
-		case h.kind == exactHost && isScoped(h.addr):
+		case h.isScoped():
 			scopedAddrs = append(scopedAddrs, h.addr)
 		default:
 			if h.kind == exactHost {

@@ -13,7 +13,7 @@ import (
 type Cell struct {
 	Principal string // Principal may be [SomebodyElse], which represents all principals without an ACL on the resource.
 	Resource  Resource
-	Ranges    []Range
+	Ranges    []Range    // cells may share this slice, so it must not be modified
 	Witness   netip.Addr // a sample client address from Ranges
 	Allowed   []acl.Operation
 	// Before44 holds the operations that Kafka before 4.4 allows from the same addresses. It is set only with
@@ -23,7 +23,7 @@ type Cell struct {
 
 // Grant holds the operations that are allowed from the addresses in Ranges.
 type Grant struct {
-	Ranges  []Range
+	Ranges  []Range // grants may share this slice, so it must not be modified
 	Allowed []acl.Operation
 }
 
@@ -43,7 +43,7 @@ type MatrixOptions struct {
 	Progress func(done, total int) // if not nil, is called with the number of resources done and their total
 }
 
-// progressStep is the number of resources between two reports of progress.
+// progressStep is the number of resources or principals between two reports of progress.
 const progressStep = 16
 
 // Matrix returns the access matrix of a policy. For each principal and resource, it has one cell for each group of
@@ -76,7 +76,7 @@ func MatrixWith(p *Policy, o MatrixOptions) ([]Cell, error) {
 				return nil, ErrTooMany
 			}
 			includeDenied := o.Principal != "" || len(patterns) > 0 && principal != SomebodyElse
-			cells = appendCells(cells, r, principal, results, includeDenied)
+			cells = e.appendCells(cells, r, principal, results, includeDenied)
 		}
 	}
 	return cells, nil
@@ -85,7 +85,9 @@ func MatrixWith(p *Policy, o MatrixOptions) ([]Cell, error) {
 // appendCells appends one cell for each group of addresses with the same allowed operations. It leaves out the
 // addresses from which nothing is allowed, unless includeDenied is set or Kafka before 4.4 decides differently for some
 // of them.
-func appendCells(cells []Cell, r Resource, principal string, results []classResult, includeDenied bool) []Cell {
+func (e *evaluator) appendCells(
+	cells []Cell, r Resource, principal string, results []classResult, includeDenied bool,
+) []Cell {
 	for _, group := range groupBy(results, classResult.allowedSince44) {
 		differs := slices.ContainsFunc(group, classResult.differs)
 		if group[0].allowed == 0 && !includeDenied && !differs {
@@ -94,12 +96,13 @@ func appendCells(cells []Cell, r Resource, principal string, results []classResu
 		c := Cell{
 			Principal: principal,
 			Resource:  r,
-			Ranges:    mergeResultRanges(group),
+			Ranges:    e.mergeResultRanges(group),
 			Witness:   group[0].client, // the sample address
 			Allowed:   operationsFromBits(r.Type, group[0].allowed),
 		}
 		if differs {
-			c.Before44 = groupIntoGrants(r.Type, group, classResult.allowedBefore44)
+			const withDenied = true
+			c.Before44 = e.groupIntoGrants(r.Type, group, classResult.allowedBefore44, withDenied)
 		}
 		cells = append(cells, c)
 	}

@@ -56,25 +56,24 @@ func compareWiderFirst(a, b Resource) int {
 		cmp.Compare(b.Others, a.Others))
 }
 
-// patternIndex records which patterns, principals and hosts occur in the ACLs of one or more policies. It ignores
-// operations and permissions.
+// patternIndex holds the ACLs of one or two policies by pattern.
 type patternIndex struct {
-	// hostsByPattern holds the hosts of the ACLs by pattern, and then by principal.
-	hostsByPattern map[acl.Pattern]map[string][]parsedHost
+	// setsByPattern holds the ACLs by pattern, and then by principal.
+	setsByPattern map[acl.Pattern]map[string]*aclSet
 	// prefixLengths holds the distinct name lengths of the prefixed patterns of each type, in ascending order.
 	prefixLengths map[acl.ResourceType][]int
 }
 
-// newPatternIndex indexes the ACLs of all given policies together.
+// newPatternIndex indexes the ACLs of one or two policies together.
 func newPatternIndex(policies ...*Policy) *patternIndex {
 	x := &patternIndex{
-		hostsByPattern: map[acl.Pattern]map[string][]parsedHost{}, prefixLengths: map[acl.ResourceType][]int{},
+		setsByPattern: map[acl.Pattern]map[string]*aclSet{}, prefixLengths: map[acl.ResourceType][]int{},
 	}
 	lengths := map[acl.ResourceType]map[int]struct{}{}
-	for _, p := range policies {
+	for i, p := range policies {
 		for _, b := range p.Rules {
-			if x.hostsByPattern[b.Pattern] == nil {
-				x.hostsByPattern[b.Pattern] = map[string][]parsedHost{}
+			if x.setsByPattern[b.Pattern] == nil {
+				x.setsByPattern[b.Pattern] = map[string]*aclSet{}
 				if b.Kind == acl.Prefixed {
 					if lengths[b.Type] == nil {
 						lengths[b.Type] = map[int]struct{}{}
@@ -82,8 +81,13 @@ func newPatternIndex(policies ...*Policy) *patternIndex {
 					lengths[b.Type][len(b.Name)] = struct{}{}
 				}
 			}
-			byPrincipal := x.hostsByPattern[b.Pattern]
-			byPrincipal[b.Principal] = append(byPrincipal[b.Principal], parseHost(b.Host))
+			byPrincipal := x.setsByPattern[b.Pattern]
+			set := byPrincipal[b.Principal]
+			if set == nil {
+				set = &aclSet{}
+				byPrincipal[b.Principal] = set
+			}
+			set.acls = append(set.acls, hostACL{parseHost(b.Host), effectOf(b, i)})
 		}
 	}
 	for t, set := range lengths {
@@ -96,7 +100,7 @@ func newPatternIndex(policies ...*Policy) *patternIndex {
 func (x *patternIndex) coveringPatterns(t acl.ResourceType, name string) []acl.Pattern {
 	var patterns []acl.Pattern
 	add := func(p acl.Pattern) {
-		if _, ok := x.hostsByPattern[p]; ok {
+		if _, ok := x.setsByPattern[p]; ok {
 			patterns = append(patterns, p)
 		}
 	}
@@ -120,7 +124,7 @@ func (x *patternIndex) coveringPatterns(t acl.ResourceType, name string) []acl.P
 // for it.
 func (x *patternIndex) representativeResources() []Resource {
 	var resources []Resource
-	for p := range x.hostsByPattern {
+	for p := range x.setsByPattern {
 		switch {
 		case p.Type == acl.Cluster:
 		case p.Kind == acl.Prefixed:
@@ -170,14 +174,14 @@ func (x *patternIndex) unusedName(t acl.ResourceType, prefix string) (string, bo
 // isUnusedName reports whether the index has neither a literal pattern for name, nor a prefixed pattern that covers
 // name and is longer than prefixLen bytes.
 func (x *patternIndex) isUnusedName(t acl.ResourceType, name string, prefixLen int) bool {
-	if _, hasLiteral := x.hostsByPattern[acl.Pattern{Type: t, Name: name, Kind: acl.Literal}]; hasLiteral {
+	if _, hasLiteral := x.setsByPattern[acl.Pattern{Type: t, Name: name, Kind: acl.Literal}]; hasLiteral {
 		return false
 	}
 	for _, n := range x.prefixLengths[t] {
 		if n <= prefixLen || n > len(name) {
 			continue
 		}
-		if _, narrower := x.hostsByPattern[acl.Pattern{Type: t, Name: name[:n], Kind: acl.Prefixed}]; narrower {
+		if _, narrower := x.setsByPattern[acl.Pattern{Type: t, Name: name[:n], Kind: acl.Prefixed}]; narrower {
 			return false
 		}
 	}
@@ -189,7 +193,7 @@ func (x *patternIndex) isUnusedName(t acl.ResourceType, name string, prefixLen i
 func (x *patternIndex) principals(patterns []acl.Pattern) []string {
 	set := map[string]struct{}{SomebodyElse: {}}
 	for _, p := range patterns {
-		for principal := range x.hostsByPattern[p] {
+		for principal := range x.setsByPattern[p] {
 			if principal != acl.Everybody {
 				set[principal] = struct{}{}
 			}
@@ -198,13 +202,33 @@ func (x *patternIndex) principals(patterns []acl.Pattern) []string {
 	return slices.Sorted(maps.Keys(set))
 }
 
-// hosts returns the hosts of the ACLs that have one of the patterns and are for the given principal or for User:*. The
-// result may contain duplicates.
-func (x *patternIndex) hosts(patterns []acl.Pattern, principal string) []parsedHost {
-	var hosts []parsedHost
+// sets returns the ACLs that have one of the patterns and are for the given principal or for User:*.
+func (x *patternIndex) sets(patterns []acl.Pattern, principal string) []*aclSet {
+	var sets []*aclSet
 	for _, p := range patterns {
-		hosts = append(hosts, x.hostsByPattern[p][principal]...)
-		hosts = append(hosts, x.hostsByPattern[p][acl.Everybody]...)
+		byPrincipal := x.setsByPattern[p]
+		if set := byPrincipal[principal]; set != nil && principal != acl.Everybody {
+			sets = append(sets, set)
+		}
+		if set := byPrincipal[acl.Everybody]; set != nil {
+			sets = append(sets, set)
+		}
 	}
-	return hosts
+	return sets
+}
+
+// patternsByPrincipal returns the patterns on which each principal has ACLs, in no particular order.
+func (x *patternIndex) patternsByPrincipal() map[string][]acl.Pattern {
+	patterns := map[string][]acl.Pattern{}
+	for p, byPrincipal := range x.setsByPattern {
+		for principal := range byPrincipal {
+			patterns[principal] = append(patterns[principal], p)
+		}
+	}
+	return patterns
+}
+
+// hasOwnACL reports whether an ACL with one of the patterns names the principal.
+func (x *patternIndex) hasOwnACL(patterns []acl.Pattern, principal string) bool {
+	return slices.ContainsFunc(patterns, func(p acl.Pattern) bool { return x.setsByPattern[p][principal] != nil })
 }

@@ -77,7 +77,7 @@ func (s *summarizer) rowPrincipals(p *Policy, r Resource) []string {
 	// A top-level resource has no wider row that the lookup could fall back to.
 	isTopLevel := r.Others == acl.AnyName || r.Type == acl.Cluster || s.Name != ""
 	hasWildcardPrincipal := slices.ContainsFunc(patterns, func(pattern acl.Pattern) bool {
-		return s.patternIndex.hostsByPattern[pattern][acl.Everybody] != nil
+		return s.patternIndex.setsByPattern[pattern][acl.Everybody] != nil
 	})
 	needsFallbackRow := isTopLevel || hasWildcardPrincipal || p.AllowEveryone
 	if isTopLevel {
@@ -138,8 +138,8 @@ func (x *patternIndex) packResources(principal string, resources []Resource) []*
 	var drafts []*sheetDraft
 	for _, r := range resources {
 		hosts := map[parsedHost]bool{}
-		for _, h := range x.hosts(x.coveringPatterns(r.Type, r.Name), principal) {
-			if h.kind == exactHost || h.kind == cidrHost {
+		for _, set := range x.sets(x.coveringPatterns(r.Type, r.Name), principal) {
+			for _, h := range set.appendHosts(nil) {
 				h.prefix = h.prefix.Masked()
 				hosts[h] = true
 			}

@@ -42,6 +42,7 @@ func Summarize(p *Policy, o MatrixOptions) (*Summary, error) {
 		superUsers: p.SuperUsers,
 		enclosing:  map[string][]listedPrefix{},
 		entryIndex: map[entryKey]int{},
+		rangeKeys:  newRangeKeys(),
 	}
 	resources := s.selectedResources()
 	slices.SortFunc(resources, compareWiderFirst)
@@ -80,6 +81,7 @@ type summarizer struct {
 	enclosing  map[string][]listedPrefix
 	entries    []Entry
 	entryIndex map[entryKey]int
+	rangeKeys  rangeKeys
 	rowCount   int
 }
 
@@ -102,7 +104,7 @@ type entryKey struct {
 func (s *summarizer) hasResourceForEachPrefix(resources []Resource) bool {
 	// Count the prefixed patterns, and subtract the resources that represent a prefix.
 	missing := 0
-	for p := range s.patternIndex.hostsByPattern {
+	for p := range s.patternIndex.setsByPattern {
 		if p.Kind == acl.Prefixed && p.Type != acl.Cluster && (s.Type == acl.UnknownResource || s.Type == p.Type) {
 			missing++
 		}
@@ -148,7 +150,7 @@ func (s *summarizer) distinguishingPatterns(r Resource, patterns []acl.Pattern) 
 	if r.Others != "" {
 		resourcePattern.Kind = acl.Prefixed
 	}
-	_, hasWildcardPrincipal := s.patternIndex.hostsByPattern[resourcePattern][acl.Everybody]
+	_, hasWildcardPrincipal := s.patternIndex.setsByPattern[resourcePattern][acl.Everybody]
 	irregular := r.Type == acl.Cluster || r.Type == acl.User || r.Others == acl.AnyName ||
 		strings.HasPrefix(r.Name, acl.AnyName)
 	if hasWildcardPrincipal || irregular || !s.allPrefixesPresent || s.Name != "" {
@@ -175,9 +177,9 @@ func (s *summarizer) addIfNeeded(
 	if err != nil || s.rowCount > maxRows {
 		return false, ErrTooMany
 	}
-	entry := newEntry(principal, r.Type, results)
+	entry := s.newEntry(principal, r.Type, results)
 	allowed = len(entry.Grants)+len(entry.Before44) > 0
-	key := entryKey{principal, r.Type, entry.permissionsKey()}
+	key := entryKey{principal, r.Type, entry.permissionsKey(s.rangeKeys)}
 	// Resources arrive in sorted order, so a prefix that does not include r includes no later resource either.
 	enclosing := s.enclosing[principal]
 	for len(enclosing) > 0 && !enclosing[len(enclosing)-1].resource.includes(r) {
@@ -204,30 +206,30 @@ func (s *summarizer) addIfNeeded(
 }
 
 // newEntry builds an entry, still without resources, from the results of evaluating a principal on one resource.
-func newEntry(principal string, t acl.ResourceType, results []classResult) Entry {
-	allowsNothing := func(g Grant) bool { return len(g.Allowed) == 0 }
+func (s *summarizer) newEntry(principal string, t acl.ResourceType, results []classResult) Entry {
+	const includeDenied = false
 	e := Entry{
 		Principal: principal,
-		Grants:    slices.DeleteFunc(groupIntoGrants(t, results, classResult.allowedSince44), allowsNothing),
+		Grants:    s.groupIntoGrants(t, results, classResult.allowedSince44, includeDenied),
 		Differs:   slices.ContainsFunc(results, classResult.differs),
 	}
 	if e.Differs {
-		e.Before44 = slices.DeleteFunc(groupIntoGrants(t, results, classResult.allowedBefore44), allowsNothing)
+		e.Before44 = s.groupIntoGrants(t, results, classResult.allowedBefore44, includeDenied)
 	}
 	return e
 }
 
 // permissionsKey returns a string that is equal for entries with the same permissions.
-func (e Entry) permissionsKey() string {
+func (e Entry) permissionsKey(keys rangeKeys) string {
 	var key []byte
 	for _, g := range e.Grants {
-		key = appendKey(key, g.Ranges, g.Allowed)
+		key = keys.appendKey(key, g.Ranges, g.Allowed)
 	}
 	if e.Differs {
 		key = append(key, '|')
 	}
 	for _, g := range e.Before44 {
-		key = appendKey(key, g.Ranges, g.Allowed)
+		key = keys.appendKey(key, g.Ranges, g.Allowed)
 	}
 	return string(key)
 }

@@ -20,13 +20,14 @@ func Missing(a, b []Change) []bool {
 
 		resource Resource
 	}
+	keys := newRangeKeys()
 	inB := make(map[key]bool, len(b))
 	for i := range b {
-		inB[key{b[i].effect(), b[i].Resource}] = true
+		inB[key{b[i].effect(keys), b[i].Resource}] = true
 	}
 	missing := make([]bool, len(a))
 	for i := range a {
-		missing[i] = !inB[key{a[i].effect(), a[i].Resource}]
+		missing[i] = !inB[key{a[i].effect(keys), a[i].Resource}]
 	}
 	return missing
 }

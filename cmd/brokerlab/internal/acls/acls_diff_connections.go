@@ -95,7 +95,7 @@ func (o *aclsDiffOptions) checkConnections(ctx context.Context, env cli.Env, arg
 func checkImpact(env cli.Env, sides aclimpact.Sides, s *snapshot.Snapshot) (*aclimpact.Result, error) {
 	before, after := sides.Policies()
 	var result *aclimpact.Result
-	err := withProgress(env, "resources compared", func(tell func(done, of int)) (err error) {
+	err := withProgress(env, "principals compared", func(tell func(done, of int)) (err error) {
 		result, err = aclimpact.Check(before, after, s, tell)
 		return err
 	})

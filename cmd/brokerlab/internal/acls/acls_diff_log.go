@@ -74,7 +74,7 @@ func (o *aclsDiffOptions) runLog(ctx context.Context, env cli.Env, args []string
 		return err
 	}
 	var result *aclimpact.LogResult
-	err = withProgress(env, "resources compared", func(tell func(done, of int)) error {
+	err = withProgress(env, "principals compared", func(tell func(done, of int)) error {
 		result = sides.CheckLog(traffic, tell)
 		return nil
 	})
