@@ -197,7 +197,7 @@ func (o *aclsDiffOptions) compare(env cli.Env, s aclimpact.Sides) (_ *diffReport
 	files := strings.NewReplacer("\nread", "; read", "\npartly", "; partly", "\nskipped", "; skipped").Replace(s.After.Summary())
 	r.inputs = append([]string{strings.Join(strings.Fields(files), " ")}, s.After.Warnings...)
 	a, b := s.Policies()
-	if r.changes, err = evaluate(env, "resources compared", a, b); err != nil {
+	if r.changes, err = evaluate(env, "principals compared", a, b); err != nil {
 		return nil, err
 	}
 	r.doubts = s.DoubtsBeside(r.changes)
@@ -211,12 +211,9 @@ func (o *aclsDiffOptions) compare(env cli.Env, s aclimpact.Sides) (_ *diffReport
 		return nil, err
 	}
 	if s.Before.AllowEveryoneAssumed() {
-		a, b = s.AllowingEveryone().Policies()
-		other, failed := evaluate(env, "resources compared with "+aclsource.AllowEveryoneKey, a, b)
-		if failed != nil {
-			return nil, failed
+		if err = r.noteAllowEveryone(env, s); err != nil {
+			return nil, err
 		}
-		r.compareWithAllowEveryone(other)
 	}
 	switch ranges := acl.CountCIDR(s.Before.ACLs); {
 	case o.upgrade:
@@ -231,22 +228,42 @@ func (o *aclsDiffOptions) compare(env cli.Env, s aclimpact.Sides) (_ *diffReport
 		return r, err
 	}
 	doubts, err := s.AssumedSame(func(when string, before, after *audit.Policy) ([]audit.Change, error) {
-		return evaluate(env, "resources compared "+when, before, after)
+		return evaluate(env, "principals compared "+when, before, after)
 	})
 	r.doubts = append(r.doubts, doubts...)
 	return r, err
+}
+
+// noteAllowEveryone says how the result differs if the assumed allow.everyone.if.no.acl.found is true.
+func (r *diffReport) noteAllowEveryone(env cli.Env, s aclimpact.Sides) error {
+	a, b := s.AllowingEveryone().Policies()
+	other, err := evaluate(env, "principals compared with "+aclsource.AllowEveryoneKey, a, b)
+	switch {
+	case errors.Is(err, audit.ErrTooMany):
+		r.allowEveryone = fmt.Sprintf("%s=false is assumed. With true, the comparison is too large: %s.",
+			aclsource.AllowEveryoneKey, aclsource.AllowEveryoneRemedy)
+	case err != nil:
+		return err
+	default:
+		r.compareWithAllowEveryone(other)
+	}
+	return nil
 }
 
 // noteVersion names the Kafka version, unless it is assumed and earlier ones give the same result.
 func (r *diffReport) noteVersion(env cli.Env, s aclimpact.Sides) error {
 	if !s.After.Version.Known {
 		a, b := s.Before44().Policies()
-		earlier, err := evaluate(env, "resources compared for Kafka before 4.4", a, b)
-		if err != nil {
+		earlier, err := evaluate(env, "principals compared for Kafka before 4.4", a, b)
+		switch {
+		case errors.Is(err, audit.ErrTooMany):
+			r.earlierTooLarge = true
+		case err != nil:
 			return err
+		default:
+			r.compareWithEarlier(earlier)
 		}
-		r.compareWithEarlier(earlier)
-		if !r.differs {
+		if !r.mayDependOnVersion() {
 			return nil
 		}
 	}

@@ -37,12 +37,17 @@ type diffReport struct {
 
 	version *JSONVersion // the Kafka version, if CIDR hosts matter
 	note    string       // about that version
+	// earlierTooLarge is true if the version was assumed, and the comparison for Kafka before 4.4 exceeds the limits.
+	earlierTooLarge bool
 	// If the version was assumed and Kafka before 4.4 gives another answer:
 	differs     bool
 	notBefore44 []bool         // for each change
 	only44      int            // how many of those are true
 	onlyBefore  []audit.Change // changes that only earlier versions have
 }
+
+// mayDependOnVersion reports whether the version was assumed, and earlier ones are not known to give the same result.
+func (r *diffReport) mayDependOnVersion() bool { return r.differs || r.earlierTooLarge }
 
 // compareWithEarlier records how the changes on Kafka before 4.4 differ from the report's.
 func (r *diffReport) compareWithEarlier(earlier []audit.Change) {
@@ -175,6 +180,9 @@ func (r *diffReport) notes() []string {
 	}
 	if r.differs {
 		all = append(all, r.earlierNote())
+	}
+	if r.earlierTooLarge {
+		all = append(all, "Before Kafka 4.4 the result is not known: that comparison is too large.")
 	}
 	return slices.DeleteFunc(all, func(note string) bool { return note == "" })
 }

@@ -13,7 +13,9 @@ import (
 // printScript prints the script of --script, or nothing if it is refused. Decisions that differ are no failure here:
 // applying them is what the script is for.
 func (o *aclsDiffOptions) printScript(env cli.Env, sides aclimpact.Sides, report *diffReport) error {
-	migration, err := aclmigration.New(aclmigration.Comparison{Sides: sides, Changes: report.changes, DependsOnVersion: report.differs})
+	migration, err := aclmigration.New(aclmigration.Comparison{
+		Sides: sides, Changes: report.changes, DependsOnVersion: report.mayDependOnVersion(),
+	})
 	if err != nil {
 		return fmt.Errorf("no script is printed:\n%s", textfmt.Wrap(err.Error(), "  ", "  ", textfmt.HelpWidth))
 	}

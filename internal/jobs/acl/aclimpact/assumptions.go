@@ -1,6 +1,7 @@
 package aclimpact
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,7 +60,8 @@ func (s Sides) AssumedSettings() string {
 }
 
 // AssumedSame is for sides whose decisions are the same. It returns a doubt for each other value of an assumed setting
-// under which they differ. diff compares two policies, and when says which they are, for a display of progress.
+// under which they differ, or are too many to compare. diff compares two policies, and when says which they are, for a
+// display of progress.
 func (s Sides) AssumedSame(diff func(when string, before, after *audit.Policy) ([]audit.Change, error)) ([]aclsource.Doubt, error) {
 	var doubts []aclsource.Doubt
 	for _, a := range s.alternatives(s.After.Version) {
@@ -68,13 +70,19 @@ func (s Sides) AssumedSame(diff func(when string, before, after *audit.Policy) (
 		}
 		before, after := a.sides.Policies()
 		changes, err := diff(a.when, before, after)
-		if err != nil {
+		var problem string
+		switch {
+		case errors.Is(err, audit.ErrTooMany):
+			problem = "the comparison is too large"
+		case err != nil:
 			return nil, err
+		case len(changes) > 0:
+			problem = "the decisions differ"
+		default:
+			continue
 		}
-		if len(changes) > 0 {
-			text := fmt.Sprintf("%s, the decisions differ: %s", a.when, a.remedy)
-			doubts = append(doubts, aclsource.Doubt{Text: text, Weight: aclsource.Uncompared})
-		}
+		text := fmt.Sprintf("%s, %s: %s", a.when, problem, a.remedy)
+		doubts = append(doubts, aclsource.Doubt{Text: text, Weight: aclsource.Uncompared})
 	}
 	return doubts, nil
 }
@@ -89,6 +97,8 @@ func (r *Result) DoubtAssumptions(s Sides, check func(Sides) (*Result, error)) e
 		other, err := check(a.sides)
 		var harm string
 		switch {
+		case errors.Is(err, audit.ErrTooMany):
+			harm = "the comparison is too large"
 		case err != nil:
 			return err
 		case other.Losing > 0:

@@ -24,7 +24,7 @@ type Comparison struct {
 	aclimpact.Sides
 
 	Changes          []audit.Change // the decisions that differ
-	DependsOnVersion bool           // the Kafka version is assumed, and others have other Changes
+	DependsOnVersion bool           // the Kafka version is assumed, and others may have other Changes
 }
 
 // Migration is the commands from one set of ACLs to another.
