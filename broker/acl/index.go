@@ -338,12 +338,11 @@ func (x *Index) allowsAnyResource(principal string, client netip.Addr, op Operat
 		if acls == nil {
 			continue
 		}
-		for pattern := range acls.byPattern {
-			if pattern.Type != resourceType {
+		for pattern, group := range acls.byPattern {
+			if group.masksFor(client).allow&ops == 0 || pattern.Type != resourceType {
 				continue
 			}
-			masks := masksFor(pattern)
-			if masks.allow&ops == 0 || (pattern.Kind == Literal && masks.deny&ops != 0) {
+			if pattern.Kind == Literal && masksFor(pattern).deny&ops != 0 {
 				continue
 			}
 			notDenied := true
