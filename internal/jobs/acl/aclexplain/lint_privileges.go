@@ -38,6 +38,16 @@ func (l *linter) remarkOnHolders(code audit.Code, p aclneeds.Permission, text st
 		l.note(fmt.Sprintf("Not checked: who %s: %v.", text, err))
 	}
 	authorizer := policy.Authorizer()
+	ruleOf := map[acl.Binding]int{}
+	for i, b := range slices.Backward(l.ACLs) { // the first of equal ACLs counts
+		ruleOf[b] = i
+	}
+	opensCluster := map[int]bool{}
+	for i := range l.Findings {
+		if f := &l.Findings[i]; f.Code == OpenCluster || f.Code == OpenInternal {
+			opensCluster[f.Rule] = true
+		}
+	}
 	for _, q := range holders(l.Setup, cells, acl.Operation(p.Operation)) {
 		deciding := authorizer.Reason(q).Deciding
 		who := q.Principal
@@ -47,16 +57,9 @@ func (l *linter) remarkOnHolders(code audit.Code, p aclneeds.Permission, text st
 		switch {
 		case deciding == nil: // the finding OpenCluster covers it
 		case deciding.Principal == acl.Everybody && q.Principal != audit.SomebodyElse: // one remark stands for all
+		case code == ChangesACLs && opensCluster[ruleOf[*deciding]]: // the remark would repeat that finding
 		default:
-			l.remarkUnlessOpen(code, slices.Index(l.ACLs, *deciding), who+" "+text)
+			l.ofACL(code, ruleOf[*deciding], who+" "+text, "")
 		}
-	}
-}
-
-// remarkUnlessOpen leaves out a remark that would repeat a finding about an open cluster.
-func (l *linter) remarkUnlessOpen(code audit.Code, rule int, text string) {
-	open := func(f Finding) bool { return f.Rule == rule && (f.Code == OpenCluster || f.Code == OpenInternal) }
-	if code != ChangesACLs || !slices.ContainsFunc(l.Findings, open) {
-		l.ofACL(code, rule, text, "")
 	}
 }
