@@ -7,7 +7,10 @@ import (
 )
 
 // aclSet holds the ACLs of one principal on one pattern, from all policies of a [patternIndex]. A nil set is empty.
-type aclSet struct{ acls []hostACL }
+type aclSet struct {
+	acls           []hostACL
+	namesAddresses bool // some host is an address or a CIDR range
+}
 
 // hostACL is an ACL without its pattern and principal.
 type hostACL struct {
@@ -15,8 +18,8 @@ type hostACL struct {
 	effect effects
 }
 
-// effects is a bit field with one bit for each combination of a policy, a permission and an operation. It serves only to
-// tell which ACLs are alike; the authorizer makes the decisions.
+// effects is a bit field with one bit for each combination of a policy, a permission and an operation. It serves only
+// to tell which ACLs are alike; the authorizer makes the decisions.
 type effects uint64
 
 // effectOf returns the bit of an ACL of the first (0) or the second (1) policy.
@@ -29,6 +32,13 @@ func effectOf(b acl.Binding, policy int) effects {
 	return 1 << (field*operationCount + int(b.Operation))
 }
 
+// add adds an ACL of the first (0) or the second (1) policy.
+func (s *aclSet) add(b acl.Binding, policy int) {
+	host := parseHost(b.Host)
+	s.acls = append(s.acls, hostACL{host, effectOf(b, policy)})
+	s.namesAddresses = s.namesAddresses || host.namesAddresses()
+}
+
 func (s *aclSet) len() int {
 	if s == nil {
 		return 0
@@ -39,7 +49,7 @@ func (s *aclSet) len() int {
 // appendHosts appends the hosts of the set that are addresses or CIDR ranges.
 func (s *aclSet) appendHosts(hosts []parsedHost) []parsedHost {
 	for _, a := range s.acls {
-		if a.host.kind == exactHost || a.host.kind == cidrHost {
+		if a.host.namesAddresses() {
 			hosts = append(hosts, a.host)
 		}
 	}

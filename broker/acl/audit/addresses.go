@@ -123,6 +123,9 @@ type parsedHost struct {
 	prefix netip.Prefix // set for an exactHost and a cidrHost
 }
 
+// namesAddresses reports whether the host is an address or a CIDR range.
+func (h parsedHost) namesAddresses() bool { return h.kind == exactHost || h.kind == cidrHost }
+
 // isScoped reports whether the host is one link-local or site-local IPv6 address.
 func (h parsedHost) isScoped() bool { return h.kind == exactHost && isScoped(h.addr) }
 
@@ -174,7 +177,7 @@ func partitionAddresses(hosts []parsedHost) []addressClass {
 	starts := []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified(), mapped.Addr(), cidr.Last(mapped).Next()}
 	var zoned []addressClass
 	for _, host := range hosts {
-		if host.kind != exactHost && host.kind != cidrHost {
+		if !host.namesAddresses() {
 			continue
 		}
 		hostRange := prefixToRange(host.prefix)

@@ -20,14 +20,14 @@ func (d *differ) compareAnyTopic() ([]Change, error) {
 	mayChange := d.newWriteFilter()
 	var changes []Change
 	for _, principal := range d.affectedWriters(writes) {
-		patterns := writes.decidingPatterns(principal)
-		groups, err := d.clients.split(writes.sets(patterns, principal))
+		sets := writes.decidingSets(principal)
+		groups, err := d.clients.split(sets)
 		if err != nil {
 			return nil, err
 		}
 		groups = slices.DeleteFunc(groups, func(g clientGroup) bool { return !mayChange(principal, g.client) })
-		// AuthorizeByType may search all patterns for each group.
-		if err := d.clients.charge((1 + len(groups)) * len(patterns)); err != nil {
+		// AuthorizeByType may search all sets for each group.
+		if err := d.clients.charge((1 + len(groups)) * len(sets)); err != nil {
 			return nil, err
 		}
 		changes = append(changes, d.compareAnyTopicFor(principal, groups)...)
@@ -99,10 +99,8 @@ func (d *differ) affectedWriters(writes *writeIndex) []string {
 	}
 	if affectsAll {
 		affected[SomebodyElse] = struct{}{}
-		for _, byPrincipal := range writes.setsByPattern {
-			for principal := range byPrincipal {
-				affected[principal] = struct{}{}
-			}
+		for principal := range writes.patternsOf {
+			affected[principal] = struct{}{}
 		}
 	}
 	maps.Copy(affected, d.changedSuperUsers)
@@ -114,16 +112,13 @@ func (d *differ) affectedWriters(writes *writeIndex) []string {
 type writeIndex struct {
 	*patternIndex
 
-	// candidates holds, by principal, the topic names and prefixes that may give it the permission.
-	candidates map[string][]string
-	// shared holds the patterns that count for every principal.
-	shared map[acl.Pattern]struct{}
+	patternsOf map[string][]acl.Pattern // by principal
+	// shared holds the ACLs of User:* that name addresses, and count for every principal.
+	shared map[*aclSet]struct{}
 }
 
 func newWriteIndex(oldPolicy, newPolicy *Policy) *writeIndex {
-	x := &writeIndex{
-		candidates: map[string][]string{acl.Everybody: {acl.ProbeResourceName}}, shared: map[acl.Pattern]struct{}{},
-	}
+	sharedNames := []string{acl.ProbeResourceName} // the topics and prefixes that may give anybody the permission
 	onlyWrites := func(p *Policy) *Policy {
 		writes := &Policy{}
 		for _, b := range p.Rules {
@@ -131,31 +126,40 @@ func newWriteIndex(oldPolicy, newPolicy *Policy) *writeIndex {
 				continue
 			}
 			writes.Rules = append(writes.Rules, b)
-			// Any scoped host adds sample addresses with a zone, one of which may be the witness.
-			if b.Permission != acl.Deny || parseHost(b.Host).isScoped() {
-				x.candidates[b.Principal] = append(x.candidates[b.Principal], b.Name)
+			// Even a DENY adds sample addresses with a zone if its host is scoped. One of them may be the witness.
+			if b.Principal == acl.Everybody && (b.Permission != acl.Deny || parseHost(b.Host).isScoped()) {
+				sharedNames = append(sharedNames, b.Name)
 			}
 		}
 		return writes
 	}
-	x.patternIndex = newPatternIndex(onlyWrites(oldPolicy), onlyWrites(newPolicy))
-	x.addCovering(x.shared, x.candidates[acl.Everybody])
+	x := &writeIndex{
+		patternIndex: newPatternIndex(onlyWrites(oldPolicy), onlyWrites(newPolicy)), shared: map[*aclSet]struct{}{},
+	}
+	x.patternsOf = x.patternsByPrincipal()
+	for _, name := range sharedNames {
+		x.addCovering(x.shared, name)
+	}
 	return x
 }
 
-// decidingPatterns returns the patterns whose ACLs can decide whether a principal may write to at least one topic: those
-// that cover a candidate of the principal or of User:*. A DENY on another topic takes nothing away.
-func (x *writeIndex) decidingPatterns(principal string) []acl.Pattern {
-	patterns := maps.Clone(x.shared)
-	x.addCovering(patterns, x.candidates[principal])
-	return slices.Collect(maps.Keys(patterns))
+// decidingSets returns the ACLs that can make it depend on the address whether a principal may write to at least one
+// topic. These are its own, and those of User:* that cover a topic or prefix that it may be allowed. A DENY on another
+// topic takes nothing away.
+func (x *writeIndex) decidingSets(principal string) []*aclSet {
+	sets := maps.Clone(x.shared)
+	for _, p := range x.patternsOf[principal] {
+		sets[x.setsByPattern[p][principal]] = struct{}{}
+		x.addCovering(sets, p.Name)
+	}
+	return slices.Collect(maps.Keys(sets))
 }
 
-// addCovering adds the patterns that cover one of the topic names to a set.
-func (x *writeIndex) addCovering(patterns map[acl.Pattern]struct{}, names []string) {
-	for _, name := range names {
-		for _, p := range x.coveringPatterns(acl.Topic, name) {
-			patterns[p] = struct{}{}
+// addCovering adds the ACLs of User:* that cover a topic name to the sets, if they name addresses.
+func (x *writeIndex) addCovering(sets map[*aclSet]struct{}, name string) {
+	for _, set := range x.sets(x.coveringPatterns(acl.Topic, name), acl.Everybody) {
+		if set.namesAddresses {
+			sets[set] = struct{}{}
 		}
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// clientGroup is a set of client addresses that the ACLs of some [aclSet] values treat alike, so that one decision holds
-// for all of them. It need not be contiguous: it consists of the parts of some classes of a [hostIndex] that lie within
-// one range.
+// clientGroup is a set of client addresses that the ACLs of some [aclSet] values treat alike, so that one decision
+// holds for all of them. It need not be contiguous: it consists of the parts of some classes of a [hostIndex] that lie
+// within one range.
 type clientGroup struct {
 	client    netip.Addr // the lowest address, which is the sample
 	within    Range
@@ -45,7 +45,8 @@ func newHostIndex(acls []hostACL) *hostIndex {
 	// Exact hosts and ranges stay apart, so that the groups also hold before Kafka 4.4, where ranges match nobody.
 	matching := make([]struct{ exact, ranges effects }, len(x.classes))
 	for i, c := range x.classes {
-		matching[i].exact = effectsByHost[parsedHost{exactHost, c.client, netip.PrefixFrom(c.client, c.client.BitLen())}]
+		exact := parsedHost{exactHost, c.client, netip.PrefixFrom(c.client, c.client.BitLen())}
+		matching[i].exact = effectsByHost[exact]
 		for bits := range prefixLengths {
 			enclosing := parsedHost{kind: cidrHost, prefix: netip.PrefixFrom(c.client, bits).Masked()}
 			matching[i].ranges |= effectsByHost[enclosing]
@@ -74,8 +75,9 @@ type clientGrouper struct {
 const minIndexedACLs = 8
 
 // split divides all client addresses into groups that the ACLs of the sets treat alike. The groups are ordered by their
-// sample address, except that those with a zone come last. The hosts of the largest set are indexed once, so a long list
-// of blocked addresses adds only a few groups to each call. It returns [ErrTooMany] once the work exceeds maxDecisions.
+// sample address, except that those with a zone come last. The hosts of the largest set are indexed once, so a long
+// list of blocked addresses adds only a few groups to each call. It returns [ErrTooMany] once the work exceeds
+// maxDecisions.
 func (g *clientGrouper) split(sets []*aclSet) ([]clientGroup, error) {
 	var largest *aclSet
 	for _, set := range sets {
@@ -95,7 +97,7 @@ func (g *clientGrouper) split(sets []*aclSet) ([]clientGroup, error) {
 	for _, class := range classes {
 		for _, positions := range index.kinds.split(index.overlapping(class.Range)) {
 			client := higherAddr(class.client, index.classes[positions[0]].client)
-			groups = append(groups, clientGroup{client: client, within: class.Range, index: index, positions: positions})
+			groups = append(groups, clientGroup{client, class.Range, index, positions})
 		}
 	}
 	return groups, g.charge(max(len(groups), len(hosts)))
@@ -121,8 +123,8 @@ func (g *clientGrouper) charge(work int) error {
 	return nil
 }
 
-// ranges returns the merged addresses of one or more groups from one call of [clientGrouper.split]. Equal groups get the
-// same slice, which the caller must not change.
+// ranges returns the merged addresses of one or more groups from one call of [clientGrouper.split]. Equal groups get
+// the same slice, which the caller must not change.
 func (g *clientGrouper) ranges(groups []clientGroup) []Range {
 	index := groups[0].index
 	var key []byte

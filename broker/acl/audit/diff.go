@@ -209,8 +209,8 @@ func (d *differ) comparePrincipal(principal string, own []acl.Pattern) error {
 type operationChange struct{ allowed, denied int32 }
 
 // compareAccess evaluates a principal's access to the first of some resources that are alike, from every address and
-// under both policies. For each of the resources, it records one change for each distinct combination of gained and lost
-// operations. It returns [ErrTooMany] if the comparison exceeds maxDecisions or maxRows.
+// under both policies. For each of the resources, it records one change for each distinct combination of gained and
+// lost operations. It returns [ErrTooMany] if the comparison exceeds maxDecisions or maxRows.
 func (d *differ) compareAccess(principal string, alike []int) error {
 	resource := d.list.resources[alike[0]]
 	groups, err := d.clients.split(d.patternIndex.sets(d.list.patterns[alike[0]], principal))

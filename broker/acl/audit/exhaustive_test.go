@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
@@ -88,7 +89,9 @@ func exhaustiveDiff(oldPolicy, newPolicy *Policy) (changes []Change) {
 					Allowed: operationsFromBits(r.Type, key[0]), Denied: operationsFromBits(r.Type, key[1]),
 				}
 				if ops := slices.Concat(c.Allowed, c.Denied); len(ops) > 0 {
-					q := acl.Query{Principal: principal, Client: c.Witness, Operation: ops[0], Type: r.Type, Name: r.Name}
+					q := acl.Query{
+						Principal: principal, Client: c.Witness, Operation: ops[0], Type: r.Type, Name: r.Name,
+					}
 					c.Before, c.After = before.Reason(q), after.Reason(q)
 					changes = append(changes, c)
 				}
@@ -164,7 +167,8 @@ func TestAMatrixEqualsAnEvaluationOfEveryAddressClassOnBothVersions(t *testing.T
 			}
 			if slices.ContainsFunc(classes, func(c addressClass) bool { return allowedNow(c) != allowedEarlier(c) }) {
 				for _, part := range groupBy(classes, allowedEarlier) {
-					cell.Before44 = append(cell.Before44, Grant{rangesOf(part), operationsFromBits(r.Type, allowedEarlier(part[0]))})
+					ops := operationsFromBits(r.Type, allowedEarlier(part[0]))
+					cell.Before44 = append(cell.Before44, Grant{rangesOf(part), ops})
 				}
 			}
 			want = append(want, cell)
@@ -172,6 +176,36 @@ func TestAMatrixEqualsAnEvaluationOfEveryAddressClassOnBothVersions(t *testing.T
 		got, err := MatrixWith(p, MatrixOptions{Want: Want{principal, r.Type, r.Name}, Before44: true})
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("seed %d: MatrixWith = %+v, %v\nwant %+v\n%v", seed, got, err, want, p)
+		}
+	}
+}
+
+// A summary that evaluates every principal on every covering pattern is the reference.
+func TestASummaryListsTheSameIfItSkipsNoPrincipal(t *testing.T) {
+	t.Parallel()
+	for seed := range exhaustiveSeeds() {
+		g := generator{rand.New(rand.NewPCG(seed, 22))}
+		p := &Policy{AllowEveryone: g.IntN(4) == 0}
+		for range 5 + g.IntN(25) {
+			b := g.binding()
+			b.Type, b.Name = acl.Topic, pick(g, "*", "*", "a", "ab", "abc", "abd", "ac", "acd", "b", "bc")
+			b.Host = pick(g, acl.AnyHost, acl.AnyHost, acl.AnyHost, "10.0.0.0/24")
+			p.Rules = append(p.Rules, b)
+		}
+		reference := newSummarizer(p, MatrixOptions{Before44: true}) // without allPrefixesPresent, nothing inherits
+		for _, r := range slices.SortedFunc(slices.Values(reference.selectedResources()), compareWiderFirst) {
+			if err := reference.addResource(r); err != nil {
+				t.Fatal(err)
+			}
+		}
+		got, err := Summarize(p, MatrixOptions{Before44: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		byPrincipal := func(a, b Entry) int { return strings.Compare(a.Principal, b.Principal) }
+		slices.SortStableFunc(reference.entries, byPrincipal)
+		if !reflect.DeepEqual(got.Entries, reference.entries) {
+			t.Fatalf("seed %d: Summarize = %+v\nwant %+v\n%v", seed, got.Entries, reference.entries, p)
 		}
 	}
 }

@@ -246,7 +246,7 @@ func boundaryAddresses(lists ...[]string) map[netip.Addr]struct{} {
 	for _, texts := range lists {
 		for _, text := range texts {
 			h := parseHost(text)
-			if h.kind != exactHost && h.kind != cidrHost {
+			if !h.namesAddresses() {
 				continue
 			}
 			first, last := h.prefix.Addr(), cidr.Last(h.prefix)

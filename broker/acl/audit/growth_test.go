@@ -68,6 +68,9 @@ func diffShapes(n int) map[string]diffShape {
 		return topicACL("User:etl", topic, acl.Write, acl.Allow, host)
 	})
 	subnet := []acl.Binding{topicACL(acl.Everybody, acl.AnyName, acl.Write, acl.Deny, "10.20.0.0/16")}
+	public := repeated(n, 0, func(_, topic, _ string) acl.Binding {
+		return topicACL(acl.Everybody, topic, acl.Write, acl.Allow, acl.AnyHost)
+	})
 	serviceACLs := services(4 * n)
 	// A principal that gains or loses WRITE on its only topics also has a change for AtLeastOne.
 	return map[string]diffShape{
@@ -78,6 +81,8 @@ func diffShapes(n int) map[string]diffShape {
 		"blocks-by-topic":   {policy(pinned, blockedByTopic), policy(pinned, blockedByTopic, subnet), 4 * n},
 		"hosts-by-topic":    {policy(oneWriter), policy(oneWriter[1:]), 2},
 		"new-wildcard-deny": {policy(serviceACLs), policy(serviceACLs, subnet), 6 * 4 * n},
+		// Anybody else loses the public topics, too.
+		"public-topics": {policy(writers, public), policy(writers, public, subnet), 4*n + n + 1},
 		// Everybody else gains the resources of the five types without ACLs.
 		"allow-everyone": {policy(serviceACLs), &Policy{Rules: serviceACLs, AllowEveryone: true}, 5},
 	}
@@ -100,6 +105,24 @@ func TestADiffOfTenTimesTheACLsTakesAtMostFifteenTimesTheWork(t *testing.T) {
 		if counts[1] > 15*counts[0] {
 			t.Errorf("%s: the work grows from %d to %d, want at most 15 times", name, counts[0], counts[1])
 		}
+	}
+}
+
+func TestASummaryEvaluatesWidePermissionsOnceForTopicsWithTheSameACLForEverybody(t *testing.T) {
+	t.Parallel()
+	work := func(n int) int {
+		public := repeated(n, 0, func(_, topic, _ string) acl.Binding {
+			return topicACL(acl.Everybody, topic, acl.Describe, acl.Allow, acl.AnyHost)
+		})
+		s := newSummarizer(&Policy{Rules: slices.Concat(services(n), public)}, MatrixOptions{})
+		// Each service has an entry for * and one for its topics. Anybody else has one.
+		if summary, err := s.summarize(); err != nil || len(summary.Entries) != 2*n+1 {
+			t.Fatalf("Summarize = %v, %v, want %d entries", summary, err, 2*n+1)
+		}
+		return s.clients.work
+	}
+	if usual, tenfold := work(20), work(200); tenfold > 15*usual {
+		t.Errorf("the work grows from %d to %d, want at most 15 times", usual, tenfold)
 	}
 }
 

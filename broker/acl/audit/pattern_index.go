@@ -44,6 +44,14 @@ func (r Resource) nameOrPrefix() string {
 	return r.Name
 }
 
+// pattern returns the literal pattern of a single resource, or the prefixed pattern of a class of names.
+func (r Resource) pattern() acl.Pattern {
+	if r.Others != "" {
+		return acl.Pattern{Type: r.Type, Name: r.nameOrPrefix(), Kind: acl.Prefixed}
+	}
+	return acl.Pattern{Type: r.Type, Name: r.Name, Kind: acl.Literal}
+}
+
 // includes reports whether r is a class of names, and the other resource has the same type and a name or prefix that
 // starts with r's prefix.
 func (r Resource) includes(other Resource) bool {
@@ -87,7 +95,7 @@ func newPatternIndex(policies ...*Policy) *patternIndex {
 				set = &aclSet{}
 				byPrincipal[b.Principal] = set
 			}
-			set.acls = append(set.acls, hostACL{parseHost(b.Host), effectOf(b, i)})
+			set.add(b, i)
 		}
 	}
 	for t, set := range lengths {
@@ -96,7 +104,8 @@ func newPatternIndex(policies ...*Policy) *patternIndex {
 	return x
 }
 
-// coveringPatterns returns the patterns in the index that cover a resource name.
+// coveringPatterns returns the patterns in the index that cover a resource name: the literal one, the wildcard, and
+// then the prefixes from the shortest to the longest.
 func (x *patternIndex) coveringPatterns(t acl.ResourceType, name string) []acl.Pattern {
 	var patterns []acl.Pattern
 	add := func(p acl.Pattern) {

@@ -26,8 +26,8 @@ func newResourceList(x *patternIndex) resourceList {
 	return l
 }
 
-// spans splits the list wherever one of the patterns begins or ends. Each pattern thus covers all resources of a span, or
-// none.
+// spans splits the list wherever one of the patterns begins or ends. Each pattern thus covers all resources of a span,
+// or none.
 func (l resourceList) spans(patterns []acl.Pattern) iter.Seq[span] {
 	cuts := []int{0, len(l.resources)}
 	cutAround := func(t acl.ResourceType, name string, matches func(candidate, name string) bool) {
@@ -106,7 +106,8 @@ func newSharedAccessFinder(x *patternIndex, policies ...*Policy) *sharedAccessFi
 func (f *sharedAccessFinder) find(t acl.ResourceType, patterns []acl.Pattern) sharedAccess {
 	shared := sharedAccess{resourceType: t}
 	for i, closed := range f.closed {
-		shared.isOpen[i] = closed != nil && !slices.ContainsFunc(patterns, func(p acl.Pattern) bool { return closed[p] })
+		isClosed := func(p acl.Pattern) bool { return closed[p] }
+		shared.isOpen[i] = closed != nil && !slices.ContainsFunc(patterns, isClosed)
 	}
 	for _, set := range f.index.sets(patterns, acl.Everybody) {
 		content, known := f.contents[set]

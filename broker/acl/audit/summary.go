@@ -36,14 +36,23 @@ type Entry struct {
 
 // Summarize returns the same decisions as [MatrixWith] in compact form, with about one entry for each distinct set of
 // permissions of a principal.
-func Summarize(p *Policy, o MatrixOptions) (*Summary, error) {
-	s := summarizer{
+func Summarize(p *Policy, o MatrixOptions) (*Summary, error) { return newSummarizer(p, o).summarize() }
+
+func newSummarizer(p *Policy, o MatrixOptions) *summarizer {
+	s := &summarizer{
 		evaluator:  newEvaluator(p, o),
 		superUsers: p.SuperUsers,
 		enclosing:  map[string][]listedPrefix{},
 		entryIndex: map[entryKey]int{},
 		rangeKeys:  newRangeKeys(),
+		exceptions: map[exceptionKey][]string{},
 	}
+	s.sharedAccess = newSharedAccessFinder(s.patternIndex, p)
+	return s
+}
+
+// summarize does the work of [Summarize].
+func (s *summarizer) summarize() (*Summary, error) {
 	resources := s.selectedResources()
 	slices.SortFunc(resources, compareWiderFirst)
 	s.allPrefixesPresent = s.hasResourceForEachPrefix(resources)
@@ -62,8 +71,8 @@ func Summarize(p *Policy, o MatrixOptions) (*Summary, error) {
 	slices.SortStableFunc(s.entries, func(a, b Entry) int {
 		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Principal, b.Principal))
 	})
-	superUsers := slices.DeleteFunc(slices.Sorted(maps.Keys(p.SuperUsers)), func(principal string) bool {
-		return o.Principal != "" && principal != o.Principal
+	superUsers := slices.DeleteFunc(slices.Sorted(maps.Keys(s.superUsers)), func(principal string) bool {
+		return s.Principal != "" && principal != s.Principal
 	})
 	return &Summary{SuperUsers: superUsers, Entries: s.entries}, nil
 }
@@ -83,6 +92,10 @@ type summarizer struct {
 	entryIndex map[entryKey]int
 	rangeKeys  rangeKeys
 	rowCount   int
+
+	sharedAccess *sharedAccessFinder
+	// exceptions holds the principals that may still need an exception. See [summarizer.addExceptions].
+	exceptions map[exceptionKey][]string
 }
 
 // listedPrefix is a class of names that the summary lists for a principal. The permissionsKey field is the result of
@@ -127,12 +140,37 @@ func (s *summarizer) addResource(r Resource) error {
 		return err
 	}
 	fallbackAllows, err := s.addIfNeeded(r, patterns, SomebodyElse, noFallback)
-	for _, principal := range s.patternIndex.principals(s.distinguishingPatterns(r, patterns)) {
-		if err == nil && principal != SomebodyElse {
+	if err != nil {
+		return err
+	}
+	add := func(principal string) (isListed bool, err error) {
+		before := s.rowCount
+		if principal != SomebodyElse && principal != acl.Everybody {
 			_, err = s.addIfNeeded(r, patterns, principal, fallbackAllows)
 		}
+		return s.rowCount > before, err
 	}
-	return err
+	own := []acl.Pattern{r.pattern()}
+	if !s.inherits(r) {
+		own = s.distinguishingPatterns(r, patterns)
+	}
+	for _, principal := range s.patternIndex.principals(own) {
+		if _, err := add(principal); err != nil {
+			return err
+		}
+	}
+	if s.inherits(r) && s.patternIndex.hasOwnACL(own, acl.Everybody) {
+		return s.addExceptions(r, patterns, add)
+	}
+	return nil
+}
+
+// inherits reports whether r has the permissions of the enclosing prefix, apart from the ACLs on its own pattern, and
+// that prefix has been evaluated. It has not if it has no representative resource, or if a single name is selected.
+func (s *summarizer) inherits(r Resource) bool {
+	irregular := r.Type == acl.Cluster || r.Type == acl.User || r.Others == acl.AnyName ||
+		strings.HasPrefix(r.Name, acl.AnyName)
+	return !irregular && s.allPrefixesPresent && s.Name == ""
 }
 
 // distinguishingPatterns narrows down which principals must be evaluated for r: only a principal with an ACL on a
@@ -140,25 +178,16 @@ func (s *summarizer) addResource(r Resource) error {
 // patterns that cover r.
 //
 // Usually the result is only the pattern with r's own name or prefix, which keeps the work linear in the number of
-// ACLs. The result is all covering patterns, plus the wildcard, in these cases:
-//   - r's own pattern has an ACL for User:*.
-//   - r is irregular, which means that it may not inherit its permissions from an enclosing prefix.
-//   - The enclosing prefix may not have been evaluated, because it has no representative resource or a single name is
-//     selected.
+// ACLs. The result is all covering patterns, plus the wildcard, if r's own pattern has an ACL for User:*, or if r does
+// not inherit (see [summarizer.inherits]).
 func (s *summarizer) distinguishingPatterns(r Resource, patterns []acl.Pattern) []acl.Pattern {
-	resourcePattern := acl.Pattern{Type: r.Type, Name: r.nameOrPrefix(), Kind: acl.Literal}
-	if r.Others != "" {
-		resourcePattern.Kind = acl.Prefixed
+	own := []acl.Pattern{r.pattern()}
+	if s.inherits(r) && !s.patternIndex.hasOwnACL(own, acl.Everybody) {
+		return own
 	}
-	_, hasWildcardPrincipal := s.patternIndex.setsByPattern[resourcePattern][acl.Everybody]
-	irregular := r.Type == acl.Cluster || r.Type == acl.User || r.Others == acl.AnyName ||
-		strings.HasPrefix(r.Name, acl.AnyName)
-	if hasWildcardPrincipal || irregular || !s.allPrefixesPresent || s.Name != "" {
-		// Include the wildcard pattern even if it does not cover r, as for a name that starts with "*". The lookup
-		// would still find the wildcard's entries for r, so their principals may need an exception.
-		return append(slices.Clip(patterns), acl.Pattern{Type: r.Type, Name: acl.AnyName, Kind: acl.Literal})
-	}
-	return []acl.Pattern{resourcePattern}
+	// Include the wildcard pattern even if it does not cover r, as for a name that starts with "*". The lookup would
+	// still find the wildcard's entries for r, so their principals may need an exception.
+	return append(slices.Clip(patterns), acl.Pattern{Type: r.Type, Name: acl.AnyName, Kind: acl.Literal})
 }
 
 // addIfNeeded evaluates a principal's permissions on r, and adds r to the principal's entry for those permissions. It
