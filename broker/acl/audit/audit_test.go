@@ -170,6 +170,21 @@ func TestDiffReportsIdempotentProducersEvenIfNoTopicDecisionChanges(t *testing.T
 	}
 }
 
+func TestAnAddressThatIsBlockedOnTheOnlyTopicDoesNotLoseAtLeastOneTopic(t *testing.T) {
+	t.Parallel()
+	acls := []acl.Binding{
+		topicACL(acl.Everybody, "orders", acl.All, acl.Deny, "10.0.0.1"),
+		topicACL("User:a", "orders", acl.Write, acl.Allow, acl.AnyHost),
+	}
+	changes, err := Diff(&Policy{Rules: acls}, &Policy{Rules: acls[:1]}, nil)
+	if err != nil || len(changes) != 2 || changes[1].Resource.Name != AtLeastOne {
+		t.Fatalf("Diff = %+v, %v, want a change for the topic and one for at least one topic", changes, err)
+	}
+	if got := changes[1].Ranges; len(got) != 3 || containsClient(got, netip.MustParseAddr("10.0.0.1")) {
+		t.Errorf("the permission is lost from %v, want all addresses but the blocked one", got)
+	}
+}
+
 // changeCoversQuery reports whether a change includes the decision on q.
 func changeCoversQuery(c Change, q acl.Query, index *patternIndex) bool {
 	ops := append(slices.Clone(c.Allowed), c.Denied...)

@@ -1,9 +1,9 @@
 package audit
 
 import (
+	"cmp"
 	"iter"
 	"slices"
-	"sort"
 	"strings"
 	"unique"
 
@@ -31,13 +31,14 @@ func newResourceList(x *patternIndex) resourceList {
 func (l resourceList) spans(patterns []acl.Pattern) iter.Seq[span] {
 	cuts := []int{0, len(l.resources)}
 	cutAround := func(t acl.ResourceType, name string, matches func(candidate, name string) bool) {
-		start := sort.Search(len(l.resources), func(i int) bool {
-			r := &l.resources[i]
-			return r.Type > t || r.Type == t && r.Name >= name
+		start, _ := slices.BinarySearchFunc(l.resources, name, func(r Resource, name string) int {
+			return cmp.Or(cmp.Compare(r.Type, t), cmp.Compare(r.Name, name))
 		})
-		count := sort.Search(len(l.resources)-start, func(i int) bool {
-			r := &l.resources[start+i]
-			return r.Type != t || !matches(r.Name, name)
+		count, _ := slices.BinarySearchFunc(l.resources[start:], name, func(r Resource, name string) int {
+			if r.Type == t && matches(r.Name, name) {
+				return -1 // the matching resources come first
+			}
+			return 1
 		})
 		cuts = append(cuts, start, start+count)
 	}

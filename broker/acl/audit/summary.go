@@ -38,6 +38,41 @@ type Entry struct {
 // permissions of a principal.
 func Summarize(p *Policy, o MatrixOptions) (*Summary, error) { return newSummarizer(p, o).summarize() }
 
+// summarizer builds a [Summary]. It visits wider resources first, and lists a resource only if the lookup described at
+// [Summary] would otherwise give the wrong permissions. [Sheets] also uses it to choose its rows.
+type summarizer struct {
+	*evaluator
+
+	superUsers map[string]struct{}
+	// allPrefixesPresent is true if every prefixed pattern has a representative resource.
+	allPrefixesPresent bool
+	// enclosing holds, by principal, a stack of the listed prefixes that include the current resource, with the longest
+	// last.
+	enclosing  map[string][]listedPrefix
+	entries    []Entry
+	entryIndex map[entryKey]int
+	rangeKeys  rangeKeys
+	rowCount   int
+
+	sharedAccess *sharedAccessFinder
+	// exceptions holds the principals that may still need an exception. See [summarizer.addExceptions].
+	exceptions map[exceptionKey][]string
+}
+
+// listedPrefix is a class of names that the summary lists for a principal. The permissionsKey field is the result of
+// [Entry.permissionsKey] for its entry.
+type listedPrefix struct {
+	resource       Resource
+	permissionsKey string
+}
+
+// entryKey identifies an [Entry]. Resources with the same key share one entry.
+type entryKey struct {
+	principal      string
+	resourceType   acl.ResourceType
+	permissionsKey string
+}
+
 func newSummarizer(p *Policy, o MatrixOptions) *summarizer {
 	s := &summarizer{
 		evaluator:  newEvaluator(p, o),
@@ -75,41 +110,6 @@ func (s *summarizer) summarize() (*Summary, error) {
 		return s.Principal != "" && principal != s.Principal
 	})
 	return &Summary{SuperUsers: superUsers, Entries: s.entries}, nil
-}
-
-// summarizer builds a [Summary]. It visits wider resources first, and lists a resource only if the lookup described at
-// [Summary] would otherwise give the wrong permissions. [Sheets] also uses it to choose its rows.
-type summarizer struct {
-	*evaluator
-
-	superUsers map[string]struct{}
-	// allPrefixesPresent is true if every prefixed pattern has a representative resource.
-	allPrefixesPresent bool
-	// enclosing holds, by principal, a stack of the listed prefixes that include the current resource, with the longest
-	// last.
-	enclosing  map[string][]listedPrefix
-	entries    []Entry
-	entryIndex map[entryKey]int
-	rangeKeys  rangeKeys
-	rowCount   int
-
-	sharedAccess *sharedAccessFinder
-	// exceptions holds the principals that may still need an exception. See [summarizer.addExceptions].
-	exceptions map[exceptionKey][]string
-}
-
-// listedPrefix is a class of names that the summary lists for a principal. The permissionsKey field is the result of
-// [Entry.permissionsKey] for its entry.
-type listedPrefix struct {
-	resource       Resource
-	permissionsKey string
-}
-
-// entryKey identifies an [Entry]. Resources with the same key share one entry.
-type entryKey struct {
-	principal      string
-	resourceType   acl.ResourceType
-	permissionsKey string
 }
 
 // hasResourceForEachPrefix reports whether resources has a representative for each prefixed pattern of the selected

@@ -157,3 +157,25 @@ func TestAnUpgradeActivatesCIDRHostsButTheyAlwaysCountAsFound(t *testing.T) {
 		t.Errorf("Upgrade = %q, %v, want %q", got, err, want)
 	}
 }
+
+// User:* has the same ACLs on the topic ab and the prefix bc, but only bc differs from its enclosing prefix.
+func TestASummaryJudgesAnExceptionByTheEnclosingPrefix(t *testing.T) {
+	t.Parallel()
+	everybody := func(name string, kind acl.PatternType, op acl.Operation) acl.Binding {
+		b := topicACL(acl.Everybody, name, op, acl.Allow, acl.AnyHost)
+		b.Kind = kind
+		return b
+	}
+	s, err := Summarize(&Policy{Rules: []acl.Binding{
+		topicACL("User:ops", acl.AnyName, acl.Alter, acl.Allow, acl.AnyHost),
+		everybody("a", acl.Prefixed, acl.Read), everybody("ab", acl.Literal, acl.Describe),
+		everybody("b", acl.Prefixed, acl.Describe), everybody("bc", acl.Prefixed, acl.Read),
+	}}, MatrixOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := findEntry(s, acl.Query{Principal: "User:ops", Type: acl.Topic, Name: "bcd"}).Grants
+	if want := []acl.Operation{acl.Read, acl.Alter, acl.Describe}; len(got) != 1 || !slices.Equal(got[0].Allowed, want) {
+		t.Errorf("the grants of User:ops on bcd are %v, want %v", got, want)
+	}
+}

@@ -211,8 +211,8 @@ func (o *aclsDiffOptions) compare(env cli.Env, s aclimpact.Sides) (_ *diffReport
 		return nil, err
 	}
 	if s.Before.AllowEveryoneAssumed() {
-		if err = r.noteAllowEveryone(env, s); err != nil {
-			return nil, err
+		if failed := r.noteAllowEveryone(env, s); failed != nil {
+			return nil, failed
 		}
 	}
 	switch ranges := acl.CountCIDR(s.Before.ACLs); {
