@@ -180,7 +180,7 @@ e2e: build client-libraries ## black-box tests of the binary, the guides and the
 clients: build kafka ## run every client over every protocol and address family; writes docs/clients.md (10 minutes)
 	BROKERLAB_BINARY="$(CURDIR)/$(BIN)" $(GO) test -count=1 -timeout 60m -v ./e2e/clients -matrix -update
 
-bench: build ## write the benchmark tables in docs/ (root, an idle machine, 40 minutes); PARTS="memory proxy" selects parts
+bench: build ## write the benchmark tables in docs/ (root, an idle machine, 50 minutes); PARTS="memory proxy" selects parts
 	@scripts/bench.sh $(PARTS)
 
 bench-kafka: build ## only the comparisons with Apache Kafka and nginx (make kafka comes first)

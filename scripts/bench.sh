@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures the figures of docs/performance.md and docs/hostile-clients.md, and writes their tables. It needs 40 minutes and an idle machine.
+# Measures the figures of docs/performance.md and docs/hostile-clients.md, and writes their tables. It needs 50 minutes and an idle machine.
 # A part that fails does not stop the others. Each part's output is kept in build/bench/PART.txt.
 # usage: bench.sh [PART …]     without a part, it runs all but largest
 #        bench.sh --list       prints the parts
@@ -37,7 +37,7 @@ limits       broker/internal/network          Accept                    500ms  5
 hostile      scenarios/bench                  Hostile                   1x     1  8
 kernel       bpf/sockacct                     Connection                20x    3  3
 links        netlab                           LinkRTT                   1x     3  2
-reproduce    scenarios/reproduce              InitAndCheck/^5000ACLs    1x     3  3
+growth       internal/dev/growth              Growth                    1x     1  40
 engine       broker/internal/engine           Do                        200ms  5  2
 engine       broker/internal/engine/batch     GuardProduce              200ms  5  2
 pushes       broker/configpush/store          Process/file              2560x  3  2

@@ -97,7 +97,8 @@ var liveRows = []row{
 		brokerlab connections close --lab "$LAB" --all --yes`},
 	{"`clients` commands", heldClients, 1000, 0, `
 		brokerlab clients list --lab "$LAB"; brokerlab clients show --lab "$LAB" --all
-		brokerlab clients diff --lab "$LAB"; brokerlab clients lint --lab "$LAB"`},
+		brokerlab clients diff --lab "$LAB" >differences || [ -s differences ]
+		brokerlab clients lint --lab "$LAB" >findings || [ -s findings ]`},
 	{"`limits`, `kernel` and `cluster` commands", heldClients, 1000, 0, `
 		brokerlab limits show --lab "$LAB"; brokerlab limits watch --lab "$LAB" --count 1; brokerlab cluster show --lab "$LAB"
 		brokerlab kernel show --lab "$LAB"; brokerlab kernel watch --lab "$LAB" --count 1; brokerlab kernel reconcile --lab "$LAB"`},

@@ -43,7 +43,7 @@ var steps = shape{name: "steps", unit: "groups, each with its step", generate: f
 }}
 
 var topics = shape{name: "topics", unit: "topics", generate: func(n int) files {
-	return labFile(oneBroker + oneSubnet + "topics:\n" + each(n, "  t{i}: {partitions: 2}\n") +
+	return labFile(oneBroker + oneSubnet + "topics:\n" + each(n, "  t{i}: {partitions: 1}\n") +
 		"clients: {a: {count: 10, behaviour: metadata}}\n" + connectA)
 }}
 
