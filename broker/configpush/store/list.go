@@ -18,11 +18,11 @@ func (p *Policy) List(ctx context.Context, f configpush.Filter) ([]configpush.Cl
 	p.mu.Lock()
 	snapshotTick := p.tick
 	p.mu.Unlock()
-	openByIdentity := p.openConnectionsByIdentity()
 	rows, err := p.queryClients(ctx, &f)
 	if err != nil {
 		return nil, fmt.Errorf("list client configurations: %w", p.explainCorruption(err))
 	}
+	openByIdentity := p.openConnectionsByIdentity(rows)
 	clients := make([]configpush.Client, 0, len(rows))
 	for i := range rows {
 		p.applyOpenConnections(&rows[i], snapshotTick, openByIdentity)
@@ -133,16 +133,28 @@ func scanClientRow(rows *sql.Rows, withEntries bool) (row clientRow, err error) 
 	return row, nil
 }
 
-// openConnectionsByIdentity returns the IDs of the open connections, keyed by the identity hash that the database uses.
-// It returns nil if Observe was not called.
-func (p *Policy) openConnectionsByIdentity() map[string][]string {
+// openConnectionsByIdentity returns the IDs of the open connections of the clients in rows, keyed by the identity hash
+// that the database uses. It returns nil if Observe was not called.
+func (p *Policy) openConnectionsByIdentity(rows []clientRow) map[string][]string {
 	if p.openConnections == nil {
 		return nil
+	}
+	// Each page of a listing sees all connections, so hash only those that can belong to this page.
+	type sender struct {
+		address  netip.Addr
+		clientID string // escaped, as in the database
+	}
+	listed := make(map[sender]bool, len(rows))
+	for i := range rows {
+		listed[sender{rows[i].client.Address, rows[i].client.ClientID}] = true
 	}
 	openByIdentity := map[string][]string{}
 	// Cache the hashes, because thousands of connections may share a few identities.
 	hashes := map[configpush.Identity]string{}
 	for c := range p.openConnections(nil) {
+		if !listed[sender{c.Address, configpush.Printable(c.ClientID)}] {
+			continue
+		}
 		identity := c.Identity()
 		key, ok := hashes[identity]
 		if !ok {
