@@ -10,6 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe"
 )
 
 // Broker holds the comparison for each listener of one broker. Listeners is empty if kernel accounting is off.
@@ -128,7 +129,7 @@ func (r *reader) kernel(ctx context.Context) ([]*protocol.DescribeKernelResponse
 }
 
 func (r *reader) connections(ctx context.Context) ([]admin.Connection, error) {
-	conns, err := r.adm.DescribeConnections(ctx, admin.DescribeFilter{Kernel: r.source == nil, Nodes: r.nodes})
+	conns, err := r.adm.DescribeConnections(ctx, admin.DescribeFilter{Kernel: r.source == nil, Nodes: r.nodes, PageSize: observe.PageSize})
 	if failed := r.dropFailedBrokers(ctx, err); failed != nil || r.source == nil {
 		return conns, failed
 	}
