@@ -20,7 +20,7 @@ const allowedGrowth = 15
 // BenchmarkGrowth runs each row as GROUP/COMMAND/SHAPE/SIZE, and prints it as Markdown for docs/performance.md. BENCH_KEEP
 // names a directory for the inputs and outputs. With -short, both sizes are a tenth.
 func BenchmarkGrowth(b *testing.B) {
-	testenv.NeedPrograms(b, "bash", "curl", "git", "setpriv")
+	testenv.NeedPrograms(b, "bash", "curl", "git", "jq", "setpriv")
 	b.Run("files", func(b *testing.B) { benchmarkRows(b, fileRows) })
 	b.Run("live", func(b *testing.B) {
 		testenv.NeedRoot(b)

@@ -48,7 +48,7 @@ func measure(tb testing.TB, r row, n int, keep string) (result, error) {
 
 	cmd := exec.Command("timeout", "-k", "30s", rowTimeout, "bash", "-e", "-c", rowScript, "row", r.shape.setup, r.script)
 	cmd.Dir = work
-	cmd.Env = append(cmd.Environ(), "PATH="+dir+":"+os.Getenv("PATH"), fmt.Sprint("N=", n), "BROKERLAB_WAIT=no",
+	cmd.Env = append(cmd.Environ(), "PATH="+dir+":"+os.Getenv("PATH"), fmt.Sprint("N=", n), "BROKERLAB_WAIT=no", "SERVER=",
 		fmt.Sprint("LAB=growth-", os.Getpid()))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	log, err := cmd.CombinedOutput()

@@ -7,10 +7,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -30,7 +32,7 @@ func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) != meterName {
 		os.Exit(m.Run())
 	}
-	used, err := meter(os.Args[2:])
+	used, err := meterWithServer(os.Args[2:])
 	if err == nil {
 		text, _ := json.Marshal(used) // it has only numbers
 		err = os.WriteFile(os.Args[1], text, 0o600)
@@ -39,6 +41,32 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "meter:", err)
 		os.Exit(1)
 	}
+}
+
+// meterWithServer is like meter. If the variable SERVER has the ID of a running process, it adds the CPU time that this
+// process takes meanwhile.
+func meterWithServer(args []string) (usage, error) {
+	before, errBefore := serverCPU()
+	used, err := meter(args)
+	after, errAfter := serverCPU()
+	used.CPU += after - before
+	return used, errors.Join(errBefore, err, errAfter)
+}
+
+func serverCPU() (time.Duration, error) {
+	if os.Getenv("SERVER") == "" {
+		return 0, nil
+	}
+	pid, err := strconv.Atoi(os.Getenv("SERVER"))
+	if err != nil {
+		return 0, fmt.Errorf("SERVER is not a process ID: %w", err)
+	}
+	server, err := procfs.NewProc(pid)
+	if err != nil {
+		return 0, err
+	}
+	stat, err := server.Stat()
+	return time.Duration(stat.CPUTime() * float64(time.Second)), err
 }
 
 // meter runs a program, and waits until all its descendants have ended.

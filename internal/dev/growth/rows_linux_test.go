@@ -69,7 +69,7 @@ var liveRows = []row{
 	{"`run` without root", clients, 1000, 0, withoutRoot + run},
 	{"`run --target kafka`", topics, 50, 0, run + " --target kafka"},
 	{"`check --report`", principals.withSetup(initOwnLab), 1800, 0, "brokerlab check lab.yaml --report report"},
-	{"`check --target kafka`", principals.withSetup(initOwnLab), 90, 0, "brokerlab check lab.yaml --target kafka"},
+	{"`check --target kafka`", principals.withSetup(initOwnLab), 30, 0, "brokerlab check lab.yaml --target kafka"},
 	{"`bench connections`", connections, 100, 0, `brokerlab bench connections --target brokerlab --max "$N"`},
 	{"`limits size`", connections, 500, 0, `brokerlab limits size --target brokerlab --memory 1GiB --connections "$N"`},
 	{"`fleet run`, `worker`", connections.withSetup(startBroker), 1000, 0, startWorker + `
@@ -86,7 +86,7 @@ var liveRows = []row{
 	{"`engine`, to start and stop", principals.withSetup(fillEngine), 3000, 0, engine + " & await metadata stdout; kill $!; wait $!"},
 	{"`acls import`, `--list`", principals.withSetup(startBroker), 3000, 0, importACLs + `
 		brokerlab acls --list --bootstrap-server "$BROKER"`},
-	{"`configs --describe`", topics.withSetup(labUp), 200, 0, `brokerlab configs --lab "$LAB" --describe --all --entity-type topics`},
+	{"`configs --describe`", topics.withSetup(labUp).withSetup(findServer), 200, 0, `brokerlab configs --lab "$LAB" --describe --all --entity-type topics`},
 	{"`ui`, one page", snapshot, 5000, 0, `
 		brokerlab ui --snapshot clients.json >url & await http url
 		curl -fsS --noproxy '*' "$(cat url)" || { kill $!; exit 1; }; kill $!; wait $!`},

@@ -14,11 +14,14 @@ cleanup() { brokerlab lab down "$LAB"; }`
 
 const labUp = ownLab + "\nbrokerlab lab up lab.yaml"
 
+// findServer makes the broker of the running lab count as part of the command.
+const findServer = `SERVER=$(brokerlab lab inspect "$LAB" --format json | jq '.nodes[0].pid')`
+
 // startBroker starts a broker on loopback, and sets BROKER to its address. ENGINE can have more flags.
 const startBroker = `brokerlab broker --set listeners=PLAINTEXT://127.0.0.1:0 --set socket.listen.backlog.size=4096 $ENGINE \
   --set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer --set super.users=User:ANONYMOUS 2>../broker.log &
 await msg=started ../broker.log
-export BROKER=$(sed -n 's|.*msg=started.*PLAINTEXT://\([^ ]*\).*|\1|p' ../broker.log)`
+export SERVER=$! BROKER=$(sed -n 's|.*msg=started.*PLAINTEXT://\([^ ]*\).*|\1|p' ../broker.log)`
 
 const (
 	engine     = "brokerlab engine --nodes 1 --listen 127.0.0.1:0 --metadata 127.0.0.1:0 --data ../data"
@@ -28,7 +31,7 @@ const (
 // fillEngine leaves the data directory of an engine that has the ACLs of old.csv.
 const fillEngine = engine + ` >../engine.properties & await metadata ../engine.properties
 ENGINE=$(sed 's/^/--set /' ../engine.properties)
-` + startBroker + "\n" + importACLs + "\nkill %2; wait %2; kill %1; wait %1"
+` + startBroker + "\n" + importACLs + "\nkill %2; wait %2; kill %1; wait %1; SERVER="
 
 func labFile(text string) files { return files{"lab.yaml": "name: growth\n" + text} }
 
@@ -70,7 +73,7 @@ var heldClients = shape{
 	generate: func(n int) files {
 		return labFile(clientsFile(n) + "- exec: {in: dc, cmd: 'echo $BROKERLAB_LAB >../lab'}\n- {for: 10m, assert: {connected: 100%}}\n")
 	},
-	setup: "brokerlab run lab.yaml & await . ../lab; LAB=$(cat ../lab)",
+	setup: "brokerlab run lab.yaml & await . ../lab; LAB=$(cat ../lab)\n" + findServer,
 }
 
 var labFiles = shape{name: "files", unit: "scenario files", generate: func(n int) files {
