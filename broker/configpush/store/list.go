@@ -78,7 +78,8 @@ type clientRow struct {
 }
 
 // buildListQuery returns a query with one row for each configuration of the clients that match f, ordered by client ID
-// and then newest first. The caller applies f.Address and f.Most.
+// and then newest first. The caller applies f.Address and f.Most. CROSS JOIN makes SQLite read the clients in order;
+// with JOIN, it sorts all remaining rows for each page.
 func buildListQuery(f *configpush.Filter) (query string, args []any) {
 	entriesColumn := "''"
 	if f.Entries {
@@ -87,7 +88,7 @@ func buildListQuery(f *configpush.Filter) (query string, args []any) {
 	var b strings.Builder
 	b.WriteString(`SELECT c.id, c.identity, c.principal, c.client_id, c.address, c.listener, c.protocol, c.software, c.software_version, c.more,
 		f.id, f.run, f.connection_id, f.first, f.last, f.pushes, f.bytes, ` + entriesColumn + `
-		FROM client c JOIN configuration f ON f.client = c.id WHERE c.id > ?`)
+		FROM client c CROSS JOIN configuration f ON f.client = c.id WHERE c.id > ?`)
 	args = append(args, f.After)
 	for _, condition := range []struct {
 		column string
