@@ -72,7 +72,7 @@ func differential(t *testing.T, seed uint64, version string) {
 		}
 	}()
 	name := fmt.Sprintf("seed%d-%s", seed, strings.ReplaceAll(version, ".", ""))
-	in, _ := initLab(t, name, g.acls, properties, "--kafka-version", version)
+	in := initLab(t, name, g.acls, properties, "--kafka-version", version)
 	file := must(topology.Load(in.lab))(t)
 	book := must(Open(file))(t)
 	status := 0

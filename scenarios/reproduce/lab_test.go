@@ -86,7 +86,7 @@ type inputs struct{ acls, properties, lab string }
 
 // initLab runs "brokerlab lab init" on the given ACLs and server.properties text. It writes the ACLs as kafka-acls.sh
 // lists them.
-func initLab(tb testing.TB, name string, acls []acl.Binding, properties string, flags ...string) (inputs, commandResult) {
+func initLab(tb testing.TB, name string, acls []acl.Binding, properties string, flags ...string) inputs {
 	tb.Helper()
 	var listing bytes.Buffer
 	if err := aclfile.Write(&listing, aclfile.KafkaACLs, acls); err != nil {
@@ -99,7 +99,8 @@ func initLab(tb testing.TB, name string, acls []acl.Binding, properties string, 
 		lab:        filepath.Join(dir, uniqueLab(tb, name)+".yaml"),
 	}
 	args := []string{"lab", "init", "--from-acls", in.acls, "--properties", in.properties, "-o", in.lab}
-	return in, mustRun(tb, binaryPath(tb), append(args, flags...)...)
+	mustRun(tb, binaryPath(tb), append(args, flags...)...)
+	return in
 }
 
 // checkOutput is the JSON output of brokerlab check.
@@ -183,7 +184,7 @@ func everyOperation() []acl.Binding {
 
 func exercisesAll(t *testing.T, acls []acl.Binding, properties, target string) {
 	t.Helper()
-	in, _ := initLab(t, "all-"+target, acls, properties, "--kafka-version", "4.4")
+	in := initLab(t, "all-"+target, acls, properties, "--kafka-version", "4.4")
 	c := checkLab(t, in.lab, "--target", target, "--require-coverage").Coverage
 	if c.Exercised != len(acls) || c.ACLs != len(acls) {
 		t.Errorf("%s, want all %d: %.5v", c, len(acls), c.NotExercised)
@@ -224,7 +225,7 @@ func TestKerberosPrincipalsLogInByPassword(t *testing.T) {
 func TestOmittedACLsStillCloseTheirResource(t *testing.T) {
 	ranged := allowOn(acl.Topic, "orders", "User:ann", acl.Read)
 	ranged.Host = "10.0.0.0/8"
-	in, _ := initLab(t, "omitted", []acl.Binding{ranged}, productionProperties+"allow.everyone.if.no.acl.found=true\ninter.broker.protocol.version=3.7\n")
+	in := initLab(t, "omitted", []acl.Binding{ranged}, productionProperties+"allow.everyone.if.no.acl.found=true\ninter.broker.protocol.version=3.7\n")
 	doc := checkLabWithStatus(t, 2, in.lab) // its only ACL cannot be exercised
 	seen := map[string]string{}
 	for _, r := range doc.Results {
@@ -242,7 +243,7 @@ func TestOmittedACLsStillCloseTheirResource(t *testing.T) {
 
 func TestADenialThatKafkaBypassesNeverPasses(t *testing.T) {
 	acls := []acl.Binding{allowOn(acl.Cluster, acl.ClusterName, "User:ops", acl.Create), allowOn(acl.Topic, "pay", "User:ops", acl.Describe), deny(allowOn(acl.Topic, "pay", "User:ops", acl.Create))}
-	in, _ := initLab(t, "bypass", acls, productionProperties)
+	in := initLab(t, "bypass", acls, productionProperties)
 	text := string(must(os.ReadFile(in.lab))(t))
 	for expected, want := range map[string]outcome.Outcome{"deny": outcome.Inconclusive, "allow": outcome.Passed} {
 		writeTo(t, "", in.lab, text+"  - {principal: 'User:ops', from: 203.0.113.1, resource: 'Topic:pay', operations: {CREATE: "+expected+"}}\n")
@@ -266,7 +267,7 @@ func TestADenialThatKafkaBypassesNeverPasses(t *testing.T) {
 
 func TestADenialOfDeleteIsInconclusiveBesideAllOnTheCluster(t *testing.T) {
 	acls := []acl.Binding{allowOn(acl.Cluster, acl.ClusterName, "User:ops", acl.All), deny(allowOn(acl.Topic, "pay", "User:ops", acl.Delete))}
-	in, _ := initLab(t, "deletion", acls, productionProperties)
+	in := initLab(t, "deletion", acls, productionProperties)
 	const row = "  - {principal: 'User:ops', from: 203.0.113.1, resource: 'Topic:pay', operations: {DELETE: deny}}\n"
 	writeTo(t, "", in.lab, string(must(os.ReadFile(in.lab))(t))+row)
 	var doc checkOutput

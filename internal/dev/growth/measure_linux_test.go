@@ -50,7 +50,7 @@ func measure(tb testing.TB, r row, n int, keep string) (result, error) {
 	cmd.Dir = work
 	cmd.Env = append(cmd.Environ(), "PATH="+dir+":"+os.Getenv("PATH"),
 		"BROKERLAB_BINARY="+filepath.Join(dir, "brokerlab"), // labs start their brokers with it
-		"BROKERLAB_WAIT=no",                                 // a wait for another run would count as elapsed time
+		"BROKERLAB_WAIT=no", // a wait for another run would count as elapsed time
 		fmt.Sprint("N=", n), fmt.Sprint("LAB=growth-", os.Getpid()), "SERVER=")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	log, err := cmd.CombinedOutput()

@@ -33,11 +33,8 @@ func TestMain(m *testing.M) {
 		os.Exit(m.Run())
 	}
 	used, err := meterWithServer(os.Args[2:])
-	if err == nil {
-		text, _ := json.Marshal(used) // it has only numbers
-		err = os.WriteFile(os.Args[1], text, 0o600)
-	}
-	if err != nil {
+	text, errJSON := json.Marshal(used)
+	if err = errors.Join(err, errJSON, os.WriteFile(os.Args[1], text, 0o600)); err != nil {
 		fmt.Fprintln(os.Stderr, "meter:", err)
 		os.Exit(1)
 	}

@@ -43,10 +43,8 @@ var blocked = shape{name: "blocked", unit: "ACLs, of which a third block an addr
 }}
 
 var wildcards = shape{name: "wildcards", unit: "ACLs with wildcards, and a new DENY for `User:*`", generate: func(n int) files {
-	service := "User:app{i},Topic,LITERAL,*,Describe,Allow,*\n"
-	for topic := range 5 {
-		service += fmt.Sprintf("User:app{i},Topic,LITERAL,t{i}-%d,Write,Allow,*\n", topic)
-	}
+	service := "User:app{i},Topic,LITERAL,*,Describe,Allow,*\n" +
+		strings.ReplaceAll(each(5, "User:app#,Topic,LITERAL,t#-{i},Write,Allow,*\n"), "#", "{i}")
 	old := csvHeader + each(n/6, service)
 	return files{"old.csv": old, "new.csv": old + denySubnet}
 }}
