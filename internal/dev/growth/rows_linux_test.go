@@ -17,7 +17,7 @@ const (
 	initLab = "brokerlab lab init --acls old.csv --properties server.properties -o lab.yaml" + kafka44
 )
 
-// fileRows only read and write files. Their output is the same in every run.
+// fileRows only read and write files. Apart from lines of progress, their output is the same in every run.
 var fileRows = []row{
 	{"`acls diff`", principals, 6000, 1, diff},
 	{"`acls diff`", blocked, 600, 1, diff},
@@ -68,8 +68,8 @@ var liveRows = []row{
 	{"`run --report`", clients, 1000, 0, run + " --report report"},
 	{"`run` without root", clients, 1000, 0, withoutRoot + run},
 	{"`run --target kafka`", topics, 50, 0, run + " --target kafka"},
-	{"`check --report`", principals.withSetup(initOwnLab), 1800, 0, "brokerlab check lab.yaml --report report"},
-	{"`check --target kafka`", principals.withSetup(initOwnLab), 30, 0, "brokerlab check lab.yaml --target kafka"},
+	{"`check --report`", grants.withSetup(initOwnLab), 1800, 0, "brokerlab check lab.yaml --report report"},
+	{"`check --target kafka`", grants.withSetup(initOwnLab), 100, 0, "brokerlab check lab.yaml --target kafka"},
 	{"`bench connections`", connections, 100, 0, `brokerlab bench connections --target brokerlab --max "$N"`},
 	{"`limits size`", connections, 500, 0, `brokerlab limits size --target brokerlab --memory 1GiB --connections "$N"`},
 	{"`fleet run`, `worker`", connections.withSetup(startBroker), 1000, 0, startWorker + `

@@ -10,6 +10,13 @@ const (
 	denySubnet = "User:*,Topic,LITERAL,*,Write,Deny,10.66.0.0/16\n"
 )
 
+const productionProperties = `listeners=CLIENTS://:9094
+listener.security.protocol.map=CLIENTS:SASL_SSL
+sasl.enabled.mechanisms=SCRAM-SHA-512
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:kafka
+`
+
 // withoutFirst returns ACLs as old.csv, and as new.csv without the first of them.
 func withoutFirst(acls string) files {
 	_, rest, _ := strings.Cut(acls, "\n")
@@ -28,12 +35,16 @@ var principals = shape{name: "principals", unit: "ACLs, three for each principal
 	input := withoutFirst(serviceACLs(n))
 	input["questions.csv"] = "principal,host,operation,resourceType,resourceName\n" +
 		each(n/3, "User:app{i},10.1.{net},Read,Topic,team{team}.t{i}\n")
-	input["server.properties"] = `listeners=CLIENTS://:9094
-listener.security.protocol.map=CLIENTS:SASL_SSL
-sasl.enabled.mechanisms=SCRAM-SHA-512
-authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
-super.users=User:kafka
-`
+	input["server.properties"] = productionProperties
+	return input
+}}
+
+// grants has fewer principals, because each login of a check costs a SCRAM exchange.
+var grants = shape{name: "topics", unit: "ACLs, 20 for each principal", generate: func(n int) files {
+	input := withoutFirst(each(n/2, `User:app{team},Topic,LITERAL,t{i},Write,Allow,*
+User:app{team},Topic,LITERAL,in{i},Read,Allow,10.1.0.0/24
+`))
+	input["server.properties"] = productionProperties
 	return input
 }}
 
