@@ -75,20 +75,24 @@ func (s *Step) ChangesLogins() bool {
 // that the group depends on, disturbs its path, or makes its consumer group rebalance.
 func (p *Plan) Interrupts(s *Step, c *topology.Clients) bool {
 	dependsOn := func(node string) bool { return p.DependsOn(c, node) }
-	isFellowMember := func(name string) bool {
-		other := p.Group(name)
-		hasFellows := name != c.Name || c.Count > 1
-		return hasFellows && Subscribes(other) && other.App.GroupID == c.App.GroupID
-	}
 	switch does := s.Does; {
 	case slices.ContainsFunc(s.MayEnd, dependsOn):
 		return true
 	case does.Ends, does.Starts, does.Pauses, does.Resumes:
 		return slices.ContainsFunc(s.Names, dependsOn)
 	case does.Connects, does.Disconnects:
-		return Subscribes(c) && slices.ContainsFunc(s.Names, isFellowMember)
+		return Subscribes(c) && s.changesFellowMembers(c)
 	}
 	return s.Disturbs(c, p.File)
+}
+
+// changesFellowMembers reports whether a step connects or disconnects another member of an application's consumer group.
+func (s *Step) changesFellowMembers(c *topology.Clients) bool {
+	others := s.subscribers[c.App.GroupID]
+	if s.IsAbout(c.Name) {
+		others-- // the application itself
+	}
+	return others > 0
 }
 
 // DependsOn reports whether a group's clients connect to a node, or their brokers need it.
@@ -127,11 +131,7 @@ func (p *Plan) ProxyOf(c *topology.Clients) string {
 // windowOfNewRecords returns the window of a consumer group's quota if a step connects a producer of the group's topic,
 // and otherwise 0. The quota has not been tried while there was little to read.
 func (p *Plan) windowOfNewRecords(s *Step, c *topology.Clients) time.Duration {
-	addsRecords := slices.ContainsFunc(s.Names, func(name string) bool {
-		other := p.Group(name)
-		return fleet.Behaviour(other.Behaviour) == fleet.Produce && other.Topic == c.Topic
-	})
-	if !addsRecords || fleet.Behaviour(c.Behaviour) != fleet.Consume {
+	if !s.producedTopics[c.Topic] || fleet.Behaviour(c.Behaviour) != fleet.Consume {
 		return 0
 	}
 	if _, _, hasQuota := p.ByteRateQuota(s.After, c); !hasQuota {

@@ -17,6 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/step/action"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // Plan is a scenario with the state of its lab at each step. It does not change once it is made.
@@ -40,6 +41,8 @@ type Plan struct {
 
 	path string
 	set  map[string]string
+	// groupNamed indexes the file's client groups, of which there can be thousands.
+	groupNamed map[string]*topology.Clients
 	// changes are the steps that do more than connect, disconnect or wait. A file can have thousands of the others.
 	changes []*Step
 	// sources is computed at its first use, because that takes time for each client.
@@ -63,10 +66,16 @@ type Step struct {
 	MayEnd []string
 	// ProgramExit is how this step or a later one expects the program that it starts to end; nil if none does.
 	ProgramExit *topology.Exit
+
+	named map[string]bool // Names as a set
+	// producedTopics are the topics to which the groups that the step connects produce.
+	producedTopics map[string]bool
+	// subscribers counts the applications that the step connects or disconnects, by their consumer group.
+	subscribers map[string]int
 }
 
 // IsAbout reports whether the step's action is about a group, node or user.
-func (s *Step) IsAbout(name string) bool { return slices.Contains(s.Names, name) }
+func (s *Step) IsAbout(name string) bool { return s.named[name] }
 
 func (s *Step) awaitsNodes() bool { return s.Does.Ends && s.Does.Waits && len(s.Names) > 0 }
 
@@ -83,6 +92,10 @@ func New(path string, lab *topology.Lab, o Flags) (*Plan, error) {
 	}
 	p := &Plan{File: lab, Untested: untested, Implemented: o.Implemented, path: path, set: o.Set}
 	p.sources = sync.OnceValue(p.assignSources)
+	p.groupNamed = map[string]*topology.Clients{}
+	for _, c := range p.groups() {
+		p.groupNamed[c.Name] = c
+	}
 	p.planSteps()
 	c := &checker{Plan: p, warnings: warnings, idleTimeouts: map[string][]time.Duration{}}
 	err = errors.Join(c.checkImplemented(), c.checkConfigs(), c.checkSteps(), c.checkEntities(), c.checkPush(), c.checkApps(), c.checkReal(),
@@ -134,6 +147,7 @@ func (p *Plan) planSteps() {
 	for i := range written {
 		s := &p.Steps[i]
 		*s = Step{Step: &written[i], Number: i + 1, Does: action.Of(written[i].Action), Before: state}
+		p.indexNames(s)
 		s.Affected = p.affectedGroups(s)
 		s.FollowsAwaitedEnd = i > 0 && p.Steps[i-1].awaitsNodes()
 		state = stateAfter(s, p.File.Scenario.Clients)
@@ -144,6 +158,28 @@ func (p *Plan) planSteps() {
 		}
 	}
 	p.lookAhead()
+}
+
+// indexNames looks up a step's names once, because a run asks about the step for each group.
+func (p *Plan) indexNames(s *Step) {
+	s.named = map[string]bool{}
+	s.producedTopics = map[string]bool{}
+	s.subscribers = map[string]int{}
+	for _, name := range s.Names {
+		s.named[name] = true
+	}
+	if !s.Does.Connects && !s.Does.Disconnects {
+		return
+	}
+	for name := range s.named {
+		c := p.Group(name)
+		if s.Does.Connects && fleet.Behaviour(c.Behaviour) == fleet.Produce {
+			s.producedTopics[c.Topic] = true
+		}
+		if Subscribes(c) {
+			s.subscribers[c.App.GroupID] += c.Count
+		}
+	}
 }
 
 // lookAhead gives each step what later steps expect of its nodes and programs.
@@ -209,10 +245,7 @@ func (p *Plan) Next(s *Step) *Step {
 func (p *Plan) RunsPrograms() bool { return p.anyStep(func(s *Step) bool { return s.Does.Runs }) }
 
 // Group returns a client group of the file.
-func (p *Plan) Group(name string) *topology.Clients {
-	all := p.File.Scenario.Clients
-	return &all[slices.IndexFunc(all, func(c topology.Clients) bool { return c.Name == name })]
-}
+func (p *Plan) Group(name string) *topology.Clients { return p.groupNamed[name] }
 
 // groups returns all client groups of the file.
 func (p *Plan) groups() []*topology.Clients {
