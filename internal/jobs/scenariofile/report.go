@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
@@ -37,19 +40,31 @@ func (s *StepResult) attach(clients []topology.Clients, tallies verdict.Tallies)
 	if len(s.Causes) > 0 {
 		report.Attach(report.Causes(s.Causes))
 	}
+	scale := fleet.NewHistogram()
+	latencies := verdict.Latencies()
 	for i := range clients {
 		group := clients[i].Name
+		tally := tallies.Sum(group)
 		for _, name := range []string{"admission", "request", "delay"} {
-			h := fleet.NewHistogram()
-			for _, d := range tallies.Sum(group).Finished[verdict.Latencies()[name]] {
-				// cannot fail: the value is clamped to the histogram's range
-				_ = h.RecordValue(min(d.Microseconds(), h.HighestTrackableValue()))
-			}
-			if h.TotalCount() > 0 {
-				report.Attach(report.NewLatency(fmt.Sprintf("step %d, %s: %s (finished)", s.Number, group, name), h))
+			if finished := tally.Finished[latencies[name]]; len(finished) > 0 {
+				title := fmt.Sprintf("step %d, %s: %s (finished)", s.Number, group, name)
+				report.Attach(report.NewLatency(title, histogramOf(finished, scale)))
 			}
 		}
 	}
+}
+
+// histogramOf returns a histogram with the precision and the limit of scale, but without the buckets below and above the
+// durations. A histogram is read bucket by bucket, and a run can have thousands of them.
+func histogramOf(durations []time.Duration, scale *hdrhistogram.Histogram) *hdrhistogram.Histogram {
+	const bucketsPerDoubling = 1024 // at three significant figures
+	clamped := func(d time.Duration) int64 { return min(d.Microseconds(), scale.HighestTrackableValue()) }
+	finestBucket := max(clamped(slices.Min(durations))/bucketsPerDoubling, 1)
+	h := hdrhistogram.New(finestBucket, 2*clamped(slices.Max(durations)), int(scale.SignificantFigures()))
+	for _, d := range durations {
+		_ = h.RecordValue(clamped(d)) // cannot fail: the value is in the histogram's range
+	}
+	return h
 }
 
 // attachChecks adds the conditions of all steps as one table, with the steps that did not run.
