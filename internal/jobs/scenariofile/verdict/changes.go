@@ -204,8 +204,8 @@ func (l *Ledger) forgetTried(passed []topology.Check) {
 		for _, c := range l.untried[name] {
 			c.checked = c.checked || isChecked && c.isMet()
 		}
-		isExpected := slices.ContainsFunc(groupChecks, func(c topology.Check) bool { return all.expectsHarm(&c, g) })
-		if isExpected || g.describeHarm(groupChecks) == "" {
+		expectsHarm := func(c topology.Check) bool { return all.expectsHarm(&c, g) }
+		if g.describeHarm(groupChecks) == "" || slices.ContainsFunc(groupChecks, expectsHarm) {
 			l.untried[name] = slices.DeleteFunc(l.untried[name], func(c *untriedChange) bool { return c.checked })
 		}
 	}

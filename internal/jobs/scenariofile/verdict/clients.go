@@ -46,9 +46,10 @@ func (all Tallies) Sum(group string) *fleet.Tally {
 // Figures returns the gauges and counters by group, as far as each measures them.
 func (all Groups) Figures() map[string]map[string]int {
 	figures := map[string]map[string]int{}
+	metrics := condition.ScenarioMetrics()
 	for _, g := range all {
 		own := map[string]int{"connected": g.Connected, "waiting": g.Waiting, "connections": g.Open, "working": g.Working}
-		for _, m := range condition.ScenarioMetrics() {
+		for _, m := range metrics {
 			if m.Counter && m.Prefix == condition.GroupPrefix {
 				own[m.Name] = g.Counts[fleet.Counter(m.Name)]
 			}

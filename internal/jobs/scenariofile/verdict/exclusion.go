@@ -67,7 +67,9 @@ func (g *Group) isExpectedLockedOut() bool {
 func (l *Ledger) noteExclusions(passed []topology.Check) {
 	all := l.Groups()
 	for _, g := range all {
-		isExpected := slices.ContainsFunc(passed, func(c topology.Check) bool {
+		isRejected := g.Counts[fleet.CountDenied] > 0 || g.Counts[fleet.CountFailed] > 0
+		isServed := g.Lacking()+g.Health.Failing == 0
+		isExpected := (isRejected || !isServed) && slices.ContainsFunc(passed, func(c topology.Check) bool {
 			return g.isMeasuredBy(&c) && (all.expectsHarm(&c, g) || all.expectsUnserved(&c, g))
 		})
 		h := l.history(g.Spec.Name)
@@ -82,7 +84,7 @@ func (l *Ledger) noteExclusions(passed []topology.Check) {
 		case isExpected && g.Counts[fleet.CountFailed] > 0:
 			exclude(`until: {%s.failed: "> 0"}`, g.Spec.Name)
 			h.exclusion.isByLogin = true
-		case g.Lacking()+g.Health.Failing == 0:
+		case isServed:
 			h.exclusion = exclusion{}
 		case isExpected && g.Lacking() > 0 && !l.awaitsFaultRecovery(g):
 			exclude("for: 5s, assert: {%s.%s: %d}", g.Spec.Name, g.healthMetric(), g.Spec.Count-g.Lacking())
