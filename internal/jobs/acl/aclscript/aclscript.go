@@ -12,7 +12,7 @@
 //   - values: state, variables, assignments, words, unknown
 //   - expansion: expansion, parameters, defaults, arithmetic, splitting, patterns, skipped
 //   - simple commands: calls, builtins, options, redirections, read, programs, child, ssh, kafkaacls
-//   - results: report, unreached, limits
+//   - results: report, unreached, limits, environments
 package aclscript
 
 import (
@@ -102,11 +102,16 @@ func Read(name, text string) (*Script, error) {
 }
 
 // ReadWith is [Read] for a script whose environment or arguments are known.
-func ReadWith(name, text string, o Options) (script *Script, err error) {
+func ReadWith(name, text string, o Options) (*Script, error) {
+	return read(name, text, o, map[string]bool{})
+}
+
+// read adds the variables that the script looks up to lookedUp.
+func read(name, text string, o Options, lookedUp map[string]bool) (script *Script, err error) {
 	if len(text) > maxBytes {
 		return nil, fmt.Errorf("%s: the script is larger than the limit of %d MiB: split it into several files", name, maxBytes>>20)
 	}
-	s := newShell(name, o)
+	s := newShell(name, o, lookedUp)
 	defer func() {
 		if reason := recover(); reason != nil { // see limits.go
 			err = fmt.Errorf("%s:%d: the script cannot be followed: %v", name, s.line, reason)

@@ -68,7 +68,7 @@ func (s *shell) refuseIfDefaultsFailCheck(text string, o Options) {
 	if !assumesBoth || len(s.report.problems) > 0 {
 		return
 	}
-	again := newShell(s.report.name, o)
+	again := newShell(s.report.name, o, s.lookedUp)
 	again.defaultsDecide = true
 	again.runFile(text, o)
 	if reached := len(again.report.Commands); reached < len(s.report.Commands) {

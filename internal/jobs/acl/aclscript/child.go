@@ -86,7 +86,7 @@ func (s *shell) childShell(c child) {
 }
 
 func (s *shell) childState(direct bool) *state {
-	started := newState()
+	started := newState(s.lookedUp)
 	started.failedLine = s.failedLine
 	started.anySet = s.anySet || !direct
 	if !direct {

@@ -58,8 +58,8 @@ type surroundings struct {
 	files    []string // the redirections to and from files, as in [Call.Words]
 }
 
-func newShell(name string, o Options) *shell {
-	s := &shell{state: newState(), reached: map[*syntax.Stmt]bool{}}
+func newShell(name string, o Options, lookedUp map[string]bool) *shell {
+	s := &shell{state: newState(lookedUp), reached: map[*syntax.Stmt]bool{}}
 	s.report = report{name: name, seen: map[string]bool{}}
 	s.line = o.LinesAbove + 1
 	s.input = &stream{}

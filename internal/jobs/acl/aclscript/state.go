@@ -24,14 +24,17 @@ type state struct {
 	jumped      bool // control has left this path, as by break, return or exit, so the following statements are skipped
 	failedLine  int  // the line of a kafka-acls or setup command that has failed on this path, or 0
 	setupFailed bool // the command at failedLine is a setup command, not kafka-acls
+
+	lookedUp map[string]bool // the variables that were looked up; all paths and child shells share it
 }
 
-func newState() *state {
+func newState(lookedUp map[string]bool) *state {
 	return &state{
 		scopes:    []scope{bashVariables()},
 		functions: map[string][]*syntax.Stmt{},
 		options:   map[string]truth{},
 		status:    success(),
+		lookedUp:  lookedUp,
 	}
 }
 

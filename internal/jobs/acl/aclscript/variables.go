@@ -50,8 +50,10 @@ func (p *state) inherit(name string, value word) {
 	p.scopes[0][name] = v
 }
 
-// depthOf returns the index of the innermost scope that has a variable, or else that of the global scope.
+// depthOf returns the index of the innermost scope that has a variable, or else that of the global scope. Each lookup of a
+// variable must go through it, so that a [Reader] knows which variables matter.
 func (p *state) depthOf(name string) int {
+	p.lookedUp[name] = true
 	for depth, variables := range slices.Backward(p.scopes) {
 		if _, ok := variables[name]; ok {
 			return depth
