@@ -128,12 +128,13 @@ func (r *reader) remove(in *input, c *aclscript.Command, stored map[acl.Binding]
 		in.addPassage(c.Line, Minor, "a removal of ACLs that only a running cluster can have", strings.Join(c.Words, " "))
 		return err
 	}
+	guess := c.Guess
 	if len(r.destinations) > 1 {
-		c.Guess = "the commands may address different clusters"
+		guess = "the commands may address different clusters"
 	}
-	if c.Guess != "" {
+	if guess != "" {
 		return fmt.Errorf("%s: this removal of %s may not take effect, because %s: delete both in a copy, or use the output of kafka-acls.sh --list",
-			m.place, first.Text(), c.Guess)
+			m.place, first.Text(), guess)
 	}
 	r.Entries = slices.DeleteFunc(r.Entries, func(e Entry) bool {
 		removed := m.matches(e) && m.isOrdered(e)

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
@@ -40,12 +41,16 @@ type reader struct {
 	set          *aclfile.Set
 	inputs       []*input            // all input files, including the skipped ones
 	byName       map[string][]*input // the inputs and the texts embedded in them, by base name
+	setters      func() *setters     // indexed at the first use, which is after readProcesses
 	hasDirectory bool
-	warned       map[string]bool
+	// hasIndexedVariables is set once [reader.indexUnread] has added the files with variables.
+	hasIndexedVariables bool
+	warned              map[string]bool
 
 	candidates []candidate // the brokers defined in the files, one of which may supply the settings
 	processes  []*process
-	project    string // the Compose file or Kubernetes namespace of the first container that adds ACLs
+	mountedAt  map[string][]int // the indexes of the processes that mount a location
+	project    string           // the Compose file or Kubernetes namespace of the first container that adds ACLs
 	kubernetes kubernetes
 	labs       []labVersion
 
@@ -62,6 +67,7 @@ func newReader(o Options) (r *reader, err error) {
 		Setup: &Setup{From: strings.Join(o.Files, ", ")}, options: o, set: aclfile.NewSet(), format: aclfile.Format(o.Format),
 		warned: map[string]bool{}, addedByScripts: map[acl.Binding]bool{},
 	}
+	r.setters = sync.OnceValue(r.indexSetters)
 	if o.Format != "" && o.Format != ScriptFormat {
 		if r.format, err = aclfile.ParseInputFormat(o.Format); err != nil {
 			return nil, fmt.Errorf("%w, %s", err, ScriptFormat)

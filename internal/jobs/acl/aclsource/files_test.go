@@ -16,7 +16,7 @@ const (
 )
 
 // tree makes a directory of names and contents the working directory.
-func tree(t *testing.T, files ...string) {
+func tree(t testing.TB, files ...string) {
 	t.Helper()
 	t.Chdir(t.TempDir())
 	for i := 0; i < len(files); i += 2 {
@@ -29,7 +29,7 @@ func tree(t *testing.T, files ...string) {
 	}
 }
 
-func load(t *testing.T, paths ...string) *aclsource.Setup {
+func load(t testing.TB, paths ...string) *aclsource.Setup {
 	t.Helper()
 	s, err := aclsource.Load(t.Context(), aclsource.Options{Files: paths})
 	if err != nil {

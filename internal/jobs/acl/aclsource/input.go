@@ -37,10 +37,12 @@ type input struct {
 	lab                 *topology.Lab
 	embedded            []*input
 	runBy               []*process      // the containers that may run it
+	isRunByName         bool            // the commands of those containers name it; otherwise they only mount it
 	partOf              string          // it is read through another file, such as "a lab file"
 	affectsAccess       bool            // see [reader.markAccessFiles]
 	hasUnreadParts      bool            // it has a gap, or is one passage, so what it does with its variables is not known
 	words               map[string]bool // see [input.mentions]
+	assigned            map[string]bool // see [input.assignedNames]
 	isIndexed           bool            // see [reader.indexUnread]
 	comparesAllCommands bool            // see [input.addAllCommands]
 	referencedFiles     []string        // the real paths of the files that a named file has made a reader look for

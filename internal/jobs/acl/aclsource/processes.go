@@ -25,6 +25,7 @@ type process struct {
 	project   string                          // its Compose file or namespace; containers of two projects may be alternatives
 	mounted   []string                        // the locations of its mounts
 	settings  map[string]serverconfig.Setting // nil unless it is a Kafka node
+	options   aclscript.Options               // the environment of its scripts
 	command   *input                          // its arguments as a script
 	runs      []*input                        // that command, and the files that it names
 }
@@ -68,7 +69,12 @@ func variableText(v container.Variable) string { return v.Name + "=" + v.Value +
 // readProcesses makes a script of each container's command, and finds the containers that may run each script file. Those are the
 // ones that name it, or else those that mount it, in which docker exec can run it.
 func (r *reader) readProcesses() {
-	for _, p := range r.processes {
+	r.mountedAt = map[string][]int{}
+	for index, p := range r.processes {
+		for _, location := range p.mounted {
+			r.mountedAt[location] = append(r.mountedAt[location], index)
+		}
+		p.options = p.scriptOptions()
 		words := make([]string, len(p.Args))
 		for i, word := range p.Args {
 			words[i] = strings.ReplaceAll(textfmt.ShellQuote(word), container.Placeholder, aclscript.Unknown(container.Placeholder))
@@ -77,6 +83,7 @@ func (r *reader) readProcesses() {
 		p.runs = append(r.filesRunBy(p), p.command)
 		for _, in := range p.runs {
 			in.runBy = append(in.runBy, p)
+			in.isRunByName = true
 			if in.kind == filekind.Script && p.mounts(in) {
 				in.hidden = false
 			}
@@ -84,9 +91,25 @@ func (r *reader) readProcesses() {
 	}
 	for _, in := range r.texts() {
 		if in.kind == filekind.Script && len(in.runBy) == 0 {
-			in.runBy = slices.DeleteFunc(slices.Clone(r.processes), func(p *process) bool { return !p.mounts(in) })
+			in.runBy = r.mountersOf(in)
 		}
 	}
+}
+
+// mountersOf returns the containers that mount a text or a directory above it, in their order.
+func (r *reader) mountersOf(in *input) (mounters []*process) {
+	var indexes []int
+	for location, hasMore := in.location, true; hasMore; {
+		indexes = append(indexes, r.mountedAt[location]...)
+		end := strings.LastIndexByte(location, '/')
+		hasMore = end >= 0
+		location = location[:max(end, 0)]
+	}
+	slices.Sort(indexes)
+	for _, i := range slices.Compact(indexes) {
+		mounters = append(mounters, r.processes[i])
+	}
+	return mounters
 }
 
 // fileOfCommand returns the file in which a container's command is written.
@@ -101,6 +124,7 @@ func (r *reader) fileOfCommand(p *process) *input {
 
 // filesRunBy returns the files that a container's command names. One that is not mounted may have been copied into its image.
 func (r *reader) filesRunBy(p *process) (files []*input) {
+	isListed := map[*input]bool{}
 	for _, word := range pathrefs.Paths(p.Written.Value) {
 		source, isMounted := p.Mounts.HostPath(word)
 		if isMounted {
@@ -112,7 +136,8 @@ func (r *reader) filesRunBy(p *process) (files []*input) {
 			named = mounted
 		}
 		for _, in := range named {
-			if !slices.Contains(files, in) {
+			if !isListed[in] {
+				isListed[in] = true
 				files = append(files, in)
 			}
 		}
@@ -122,10 +147,17 @@ func (r *reader) filesRunBy(p *process) (files []*input) {
 
 // judgeProcesses adds the passages of containers. It needs the gaps and passages of the files that they use.
 func (r *reader) judgeProcesses() {
-	accessFiles := slices.DeleteFunc(r.texts(), func(in *input) bool { return !in.affectsAccess })
+	accessFiles := map[*process][]*input{} // that each container mounts or runs
+	for _, in := range r.texts() {
+		if in.affectsAccess {
+			for _, p := range slices.Concat(r.mountersOf(in), in.runBy) {
+				accessFiles[p] = append(accessFiles[p], in)
+			}
+		}
+	}
 	for _, p := range r.processes {
 		label := fmt.Sprintf("container %.100q", p.Name)
-		used := slices.DeleteFunc(slices.Clone(accessFiles), func(in *input) bool { return !p.mounts(in) && !slices.Contains(p.runs, in) })
+		used := accessFiles[p]
 		p.judgeVariables(label, used)
 		if filekind.MentionsAccess(p.Image.Value) || filekind.Deploys(p.Image.Value) {
 			p.file.addPassage(p.Image.Line, Uncompared, "the "+label+", which may manage ACLs", p.Image.Value+p.environment())

@@ -19,13 +19,28 @@ var (
 
 // mentions reports whether the text has the name of a variable or a file, outside of comments.
 func (in *input) mentions(name string) bool {
+	mayMention := in.words != nil || bytes.Contains(in.text, []byte(name))
+	return mayMention && in.mentionedWords()[name]
+}
+
+func (in *input) mentionedWords() map[string]bool {
 	if in.words == nil {
-		if !bytes.Contains(in.text, []byte(name)) {
-			return false
-		}
 		in.words = pathrefs.Names(string(in.text))
 	}
-	return in.words[name]
+	return in.words
+}
+
+// indexCallers returns the ascending indexes of the texts with commands that mention each word.
+func indexCallers(texts []*input) map[string][]int {
+	index := map[string][]int{}
+	for i, in := range texts {
+		if in.hasCommands() {
+			for word := range in.mentionedWords() {
+				index[word] = append(index[word], i)
+			}
+		}
+	}
+	return index
 }
 
 func (in *input) hasCommands() bool { return in.kind == filekind.Script || in.kind == filekind.Runner }
@@ -33,23 +48,41 @@ func (in *input) hasCommands() bool { return in.kind == filekind.Script || in.ki
 // markAccessFiles marks the files whose use affects access: those that are about it, and the scripts that lead to them.
 func (r *reader) markAccessFiles() {
 	r.byName = map[string][]*input{}
-	var callers, pending []*input
-	for _, in := range r.texts() {
+	var pending, sources []*input
+	texts := r.texts()
+	for _, in := range texts {
 		name := path.Base(in.location)
 		r.byName[name] = append(r.byName[name], in)
 		in.affectsAccess = in.isAboutAccess()
 		if in.affectsAccess {
 			pending = append(pending, in)
-		} else if in.hasCommands() || in.kind == filekind.Source {
-			callers = append(callers, in)
+		} else if in.kind == filekind.Source { // not indexed, because a repository can have far more source code than scripts
+			sources = append(sources, in)
 		}
 	}
+	mark := func(caller *input) {
+		if !caller.affectsAccess {
+			caller.affectsAccess = true
+			pending = append(pending, caller)
+		}
+	}
+	callers := indexCallers(texts)
+	isSearched := map[string]bool{} // in the sources
 	for i := 0; i < len(pending); i++ {
-		for _, caller := range callers {
-			mayApply := pending[i].kind == filekind.Script || (caller.hasCommands() && pending[i].kind != filekind.Credentials)
-			if !caller.affectsAccess && mayApply && caller.mentions(path.Base(pending[i].location)) {
-				caller.affectsAccess = true
-				pending = append(pending, caller)
+		name := path.Base(pending[i].location)
+		if pending[i].kind != filekind.Credentials {
+			for _, k := range callers[name] {
+				mark(texts[k])
+			}
+			delete(callers, name)
+		}
+		if pending[i].kind != filekind.Script || isSearched[name] {
+			continue
+		}
+		isSearched[name] = true
+		for _, source := range sources {
+			if source.mentions(name) {
+				mark(source)
 			}
 		}
 	}

@@ -23,6 +23,8 @@ type scriptRun struct {
 
 	options aclscript.Options
 	process *process // nil outside of a container
+	// isRepeat is set if an earlier run has the same Script. Many containers may run a script with a name such as run.sh.
+	isRepeat bool
 }
 
 // readScript applies a script's commands to the ACLs of the files before it, and accounts for all else that the script does.
@@ -43,20 +45,25 @@ func (r *reader) readScript(in *input) error {
 		if err := r.applyCommands(in, run.Commands, stored); err != nil {
 			return err
 		}
+		isJudged := run.isRepeat && len(in.file().gaps) == 0 // passages are compared as a set, but gaps are counted
 		if len(run.Commands) > 0 || in.isNamed() {
 			in.affectsAccess = true
 			in.addRole("script")
 			r.checkContainerStart(in, run.process)
-			r.checkUnread(in, run)
+			if !isJudged {
+				r.checkUnread(in, run)
+				r.addBootstrapPassages(in, run)
+			}
 			r.checkVariables(in, run)
-			r.addBootstrapPassages(in, run)
 		}
 		if in.isCommand() {
 			r.checkTruncatedCommand(in, run)
 			r.checkMountedCode(in, run)
 		}
-		r.judgeCalls(in, run)
-		r.judgeUncalled(in, run)
+		if !isJudged {
+			r.judgeCalls(in, run)
+			r.judgeUncalled(in, run)
+		}
 	}
 	r.checkUnusedACLs(in, runs)
 	for _, run := range runs {
@@ -73,24 +80,35 @@ func (in *input) scriptRuns() (runs []scriptRun, err error) {
 	if len(runBy) == 0 {
 		runBy = []*process{nil}
 	}
+	reader := aclscript.NewReader(in.name(), string(in.text), in.linesAbove)
+	withoutCommands := map[*aclscript.Script]*aclscript.Script{} // the copies of those that agree with the first run
+	isSeen := map[*aclscript.Script]bool{}
+	runs = make([]scriptRun, 0, len(runBy))
 	for _, p := range runBy {
 		run := scriptRun{process: p}
 		if p != nil {
-			run.options = p.scriptOptions()
+			run.options = p.options
 		}
 		run.options.LinesAbove = in.linesAbove
-		if run.Script, err = aclscript.ReadWith(in.name(), string(in.text), run.options); err != nil {
+		if run.Script, err = reader.Read(run.options.Env, run.options.AnyUnknown); err != nil {
 			return nil, err
 		}
-		mustAgree := len(runs) > 0 && (!slices.Contains(p.runs, in) || p.project != runBy[0].project)
-		if mustAgree && !sameChanges(runs[0].Script, run.Script) {
-			return nil, fmt.Errorf("%s: the variables of the containers %.100q in %s and %.100q in %s give this script different ACLs: "+
-				"run it in the command of one, or leave a file out with --exclude",
-				in.place(in.linesAbove+1), runBy[0].Name, runBy[0].file.name(), p.Name, p.file.name())
+		mustAgree := len(runs) > 0 && (!in.isRunByName || p.project != runBy[0].project)
+		if mustAgree && withoutCommands[run.Script] == nil {
+			if !sameChanges(runs[0].Script, run.Script) {
+				return nil, fmt.Errorf("%s: the variables of the containers %.100q in %s and %.100q in %s give this script different ACLs: "+
+					"run it in the command of one, or leave a file out with --exclude",
+					in.place(in.linesAbove+1), runBy[0].Name, runBy[0].file.name(), p.Name, p.file.name())
+			}
+			rest := *run.Script
+			rest.Commands = nil
+			withoutCommands[run.Script] = &rest
 		}
 		if mustAgree {
-			run.Commands = nil
+			run.Script = withoutCommands[run.Script]
 		}
+		run.isRepeat = isSeen[run.Script]
+		isSeen[run.Script] = true
 		runs = append(runs, run)
 	}
 	return runs, nil
@@ -108,7 +126,7 @@ func (r *reader) checkContainerStart(in *input, p *process) {
 	switch {
 	case p == nil && in.owner != nil:
 		assume("no container among the files mounts their script")
-	case p == nil, !slices.Contains(p.runs, in):
+	case p == nil, !in.isRunByName:
 	case p.Optional:
 		assume(fmt.Sprintf("the container %.100q starts only on request", p.Name))
 	case r.project == "":

@@ -134,11 +134,9 @@ func (r *reader) indexUnread(in *input, g gap) {
 		return
 	}
 	sources := []*input{in, in.file()}
-	for _, file := range r.inputs {
-		hasVariables := file.kind == filekind.Variables || givesVariablesToPods(file.text)
-		if hasVariables && !file.hidden {
-			sources = append(sources, file)
-		}
+	if !r.hasIndexedVariables {
+		r.hasIndexedVariables = true
+		sources = append(sources, r.filesWithVariables()...)
 	}
 	for _, source := range sources {
 		if !source.isIndexed {
@@ -146,6 +144,16 @@ func (r *reader) indexUnread(in *input, g gap) {
 			r.unreadWords.add(place, string(source.text))
 		}
 	}
+}
+
+func (r *reader) filesWithVariables() (files []*input) {
+	for _, file := range r.inputs {
+		hasVariables := file.kind == filekind.Variables || givesVariablesToPods(file.text)
+		if hasVariables && !file.hidden {
+			files = append(files, file)
+		}
+	}
+	return files
 }
 
 // givesVariablesToPods reports whether a text may have a ConfigMap, a Secret in plain text, or a generator of one.

@@ -1,7 +1,6 @@
 package aclsource
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
 	"path"
@@ -28,7 +27,7 @@ func (r *reader) checkVariables(in *input, run scriptRun) {
 		if !in.mentions(name) {
 			continue
 		}
-		if setter := r.setterOf(name, in, run); setter != nil && in.dependsOn(name, run) {
+		if setter := r.setters().find(name, in, run); setter != nil && in.dependsOn(name, run) {
 			report(name, setter)
 		}
 	}
@@ -39,7 +38,7 @@ func (r *reader) checkVariables(in *input, run scriptRun) {
 		r.warn(fmt.Sprintf("%s: $%s is assumed not to be set when Compose starts, so its default applies", in.place(in.linesAbove+1), name))
 	}
 	for _, name := range run.process.Interpolated {
-		if setter := r.setterForCompose(name); setter != nil {
+		if setter := r.setters().ofCompose[name]; setter != nil {
 			report(name, setter)
 		}
 	}
@@ -57,54 +56,6 @@ func (in *input) dependsOn(name string, run scriptRun) bool {
 	}
 	without, err := aclscript.ReadWith(in.name(), string(in.text), o)
 	return err != nil || !sameChanges(run.Script, without)
-}
-
-func (in *input) assigns(name string) bool {
-	return in.mentions(name) && slices.Contains(pathrefs.Assigned(filekind.WithoutComments(string(in.text))), name)
-}
-
-// setterOf returns a file that may set a variable for a script, or nil.
-func (r *reader) setterOf(name string, script *input, run scriptRun) *input {
-	_, isGiven := run.options.Env[name]
-	isArgument := strings.Trim(name, "0123456789") == ""
-	for _, in := range r.texts() {
-		if in == script {
-			continue
-		}
-		isCaller := in.hasCommands() && script.location != "" && in.mentions(path.Base(script.location))
-		if isArgument && isCaller && pathrefs.PassesArguments(string(in.text), path.Base(script.location)) {
-			return in
-		}
-		exportsIt := in.kind == filekind.Script && bytes.Contains(in.text, []byte("export "+name))
-		isEnvironment := in.kind == filekind.Variables || in.kind == filekind.Runner || exportsIt
-		maySet := isCaller || (isEnvironment && !isGiven)
-		if maySet && in.assigns(name) {
-			return in
-		}
-	}
-	if isGiven {
-		return r.setterForCompose(run.process.Variables[name].Assumed)
-	}
-	for _, p := range r.processes {
-		if _, isSet := p.Variables[name]; isSet && run.process == nil {
-			return p.file
-		}
-	}
-	return nil
-}
-
-func (in *input) maySetForCompose() bool {
-	startsCompose := in.hasCommands() && in.mentions("compose")
-	isOtherEnvFile := in.kind == filekind.Variables && in.partOf == "" && !filekind.IsExample(in.relPath)
-	return startsCompose || isOtherEnvFile
-}
-
-// setterForCompose returns a file that may start Compose with a variable, or nil.
-func (r *reader) setterForCompose(name string) *input {
-	if i := slices.IndexFunc(r.inputs, func(in *input) bool { return in.maySetForCompose() && in.assigns(name) }); i >= 0 {
-		return r.inputs[i]
-	}
-	return nil
 }
 
 // variableTitle names the variable of a line, without its value.
@@ -153,7 +104,7 @@ func (r *reader) externalVariables() []string {
 			continue
 		}
 		for name := range pathrefs.Variables(string(in.text)) {
-			if in.kind != filekind.Script || !in.assigns(name) {
+			if in.kind != filekind.Script || !in.assignedNames()[name] {
 				names = append(names, name)
 			}
 		}
@@ -166,26 +117,29 @@ func (r *reader) externalVariables() []string {
 func (r *reader) judgeVariables() {
 	open := r.externalVariables()
 	inPassages := r.unevaluatedVariables()
+	ofContainers := r.containerVariables()
 	for _, in := range r.texts() {
 		callsScript := in.hasCommands() &&
 			slices.ContainsFunc(r.filesNamedIn(in, filekind.WithoutComments(string(in.text))), (*input).hasCommands)
 		setsForOthers := len(in.roles) == 0 || callsScript || in.maySetForCompose()
 		isCaller := in.owner == nil && in.hasCommands() && setsForOthers
 		if isCaller || (in.kind == filekind.Variables && !in.special) {
-			r.judgeSetter(in, open, inPassages)
+			isEvaluated := in.partOf != "" || ofContainers[containerVariable{path.Base(in.location), string(in.text)}]
+			r.judgeSetter(in, isEvaluated, open, inPassages)
 		}
 	}
 }
 
-// judgeSetter covers the lines of one file. It adds the variables that they use to inPassages.
-func (r *reader) judgeSetter(in *input, open []string, inPassages map[string]bool) {
+// judgeSetter covers the lines of one file. It adds the variables that they use to inPassages. open is sorted.
+func (r *reader) judgeSetter(in *input, isEvaluated bool, open []string, inPassages map[string]bool) {
 	isEnvironment := in.kind == filekind.Variables
-	isEvaluated := in.partOf != "" || r.isEnvironmentOfAProcess(in)
 	isReadByCompose := isEvaluated && (in.owner != nil || path.Base(in.path) == ".env")
 	mayOverride := !isReadByCompose && !filekind.IsExample(in.relPath)
+	usedBelow := map[string]bool{} // by the later lines that matter
 	matters := func(name string) bool {
+		_, isOpen := slices.BinarySearch(open, name)
 		isUsed := isEnvironment && (inPassages[name] || name == "COMPOSE_PROFILES")
-		return isUsed || (mayOverride && slices.Contains(open, name))
+		return isUsed || (mayOverride && (isOpen || usedBelow[name]))
 	}
 	lines := strings.Split(filekind.WithoutComments(string(in.text)), "\n")
 	for i, line := range slices.Backward(lines) { // a variable can use earlier ones
@@ -193,18 +147,23 @@ func (r *reader) judgeSetter(in *input, open []string, inPassages map[string]boo
 		if namesAccess || slices.ContainsFunc(pathrefs.Assigned(line), matters) {
 			in.addPassage(in.linesAbove+i+1, Uncompared, variableTitle(line), strings.TrimSpace(line))
 			maps.Copy(inPassages, pathrefs.Variables(line))
-			open = slices.AppendSeq(slices.Clip(open), maps.Keys(pathrefs.Variables(line)))
+			maps.Copy(usedBelow, pathrefs.Variables(line))
 			r.targetNames = slices.AppendSeq(r.targetNames, maps.Keys(pathrefs.Variables(line)))
 		}
 	}
 }
 
-// isEnvironmentOfAProcess reports whether a container has the variable of a ConfigMap's entry.
-func (r *reader) isEnvironmentOfAProcess(in *input) bool {
-	return slices.ContainsFunc(r.processes, func(p *process) bool {
-		v := p.Variables[path.Base(in.location)]
-		return fmt.Sprint(v.Name, "=", v.Value) == string(in.text)
-	})
+// containerVariable is a variable of a container, with its text in the form of a ConfigMap's entry.
+type containerVariable struct{ name, text string }
+
+func (r *reader) containerVariables() map[containerVariable]bool {
+	all := map[containerVariable]bool{}
+	for _, p := range r.processes {
+		for name, v := range p.Variables {
+			all[containerVariable{name, v.Name + "=" + v.Value}] = true
+		}
+	}
+	return all
 }
 
 // unevaluatedVariables returns the variables that passages use.
