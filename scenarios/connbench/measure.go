@@ -214,7 +214,9 @@ func (r *run) runSteps(ctx context.Context) error {
 	if r.options.Settle == 0 {
 		r.noteUnknown("memory per connection: it is not measured with --settle 0")
 	}
-	r.result.Baseline = r.settledMemory(ctx, phaseSettling)
+	if r.measuresMemoryAt(slices.Max(r.options.Steps)) {
+		r.result.Baseline = r.settledMemory(ctx, phaseSettling)
+	}
 	for _, want := range r.options.Steps {
 		canContinue, err := r.runStep(ctx, want)
 		if err != nil || !canContinue || ctx.Err() != nil {
@@ -229,7 +231,7 @@ func (r *run) runSteps(ctx context.Context) error {
 func (r *run) finish(ctx context.Context, e *evidence) error {
 	err := errors.Join(r.closeAll(), r.probes.close())
 	isFinal := e.interrupted || r.result.Verdict.targetFailed()
-	if !isFinal && err == nil {
+	if !isFinal && err == nil && r.measuresMemoryAt(r.result.Verdict.Connections) {
 		r.result.After = r.settledMemory(ctx, phaseClosed)
 	}
 	if !isFinal && r.addLateFailures(e) {

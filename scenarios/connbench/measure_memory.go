@@ -9,6 +9,12 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/jvm"
 )
 
+// UsualMemoryFrom is a value of [Options.MemoryFrom]. A smaller step grows a process by no more than its memory varies.
+const UsualMemoryFrom = 1000
+
+// measuresMemoryAt reports whether a step with so many connections has memory figures.
+func (r *run) measuresMemoryAt(connections int) bool { return connections >= r.options.MemoryFrom }
+
 // readMemory reads the memory of the target's processes and of the kernel's sockets. With withHeap and
 // [Options.Collect], it first collects the garbage of JVMs. It returns nil if the target's memory cannot be read.
 func (r *run) readMemory(ctx context.Context, withHeap bool) *Memory {

@@ -83,8 +83,10 @@ func (r *run) connectStep(ctx context.Context, s *stepEvidence) error {
 	}
 	s.connecting = r.connectingSpan(span{readings.first().at, readings.last().at})
 	r.batches = append(r.batches, batch{s.connecting, s.Want - connectionsBefore})
-	s.Storm = r.readMemory(ctx, false)
 	s.Connections = r.connections()
+	if r.measuresMemoryAt(s.Connections) {
+		s.Storm = r.readMemory(ctx, false)
+	}
 	s.Failed = r.progress().Failed - failedBefore
 	s.New = max(0, s.Connections-connectionsBefore)
 
@@ -166,8 +168,13 @@ func (r *run) countHandshakes(s *Step) error {
 // measureIdle adds the cost of the idle connections to a step. It does not disturb a target that is out of memory.
 func (r *run) measureIdle(ctx context.Context, s *Step) {
 	if r.hasMemory() {
-		s.Settled = r.settledMemory(ctx, phaseSettling)
+		if r.measuresMemoryAt(s.Connections) {
+			s.Settled = r.settledMemory(ctx, phaseSettling)
+		}
 		s.Listing = r.timeListing(ctx)
+	}
+	if !r.measuresMemoryAt(s.Connections) && len(r.result.Target.PIDs) > 0 {
+		r.noteUnknown("memory below %s connections: it is measured only with --settle or --save", number(r.options.MemoryFrom))
 	}
 	sinceBaseline := s.Connections - r.probes.count() // the probes connected before the baseline
 	s.setBytesPerConnection(r.result.Baseline, sinceBaseline)

@@ -75,6 +75,9 @@ type Options struct {
 	// Settle is how long the target's memory must not fall to count as settled. If it is 0, memory is read only right
 	// after each step.
 	Settle time.Duration
+	// MemoryFrom is the fewest connections at which a step waits for memory to settle. Smaller steps have no memory
+	// figures.
+	MemoryFrom int
 	// PerProcess is the number of connections per client process. 0 means as many as the file descriptor limit allows,
 	// up to 15,000.
 	PerProcess int

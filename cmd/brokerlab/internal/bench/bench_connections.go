@@ -78,6 +78,9 @@ fails, or when the p99 of first responses exceeds --max-latency. At most of Kafk
 failing, so a client with no response within --timeout counts as failed. If it has the broker's process, the run also stops
 short of the broker's file descriptor limit, at which Apache Kafka exits, and of its container's memory limit.
 
+A step of fewer than 1,000 connections has no memory figures, and does not wait for memory to settle. It has them with --settle,
+--gc, --save, --report, --compare, --baseline or an assertion about memory.
+
 The verdict names the limit that was reached, from the target's configs and the clients' counts. A creation rate is also named
 when it only delays clients. A shortage of ports or file descriptors on the client side is reported as that. If the evidence
 does not settle the cause, the verdict is "undetermined" and lists the candidates.
@@ -271,6 +274,14 @@ func (o *benchOptions) measure(ctx context.Context, options *connbench.Options) 
 	return result, err
 }
 
+// needsMemoryOfAllSteps reports whether memory figures are kept, compared, checked or asked for.
+func (o *benchOptions) needsMemoryOfAllSteps() bool {
+	isSaved := o.save != "" || o.report != ""
+	isCompared := len(o.compare) > 0
+	isChecked := o.gate != nil && o.gate.ChecksMemory()
+	return isSaved || isCompared || isChecked || o.changed("settle") || o.collect
+}
+
 // applyLoadFlags copies the flags that describe the load into options. A negative warm-up count selects the default: a
 // tenth of the largest step, but at most 1,000 connections. With --target it also creates the topic of --records-topic,
 // if given, in the temporary lab.
@@ -285,6 +296,9 @@ func (o *benchOptions) applyLoadFlags(ctx context.Context, options *connbench.Op
 	options.Timeout = o.timeout
 	options.MaxLatency = o.maxLatency
 	options.Settle = o.settle
+	if !o.needsMemoryOfAllSteps() {
+		options.MemoryFrom = connbench.UsualMemoryFrom
+	}
 	options.AtLimit = o.atLimit
 	options.Collect = o.collect
 	options.WarmUp = o.warmUp

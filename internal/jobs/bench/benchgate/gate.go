@@ -58,6 +58,12 @@ func (g *Gate) Baseline() *connbench.Result {
 	return g.baseline.result
 }
 
+// ChecksMemory reports whether an assertion is about memory, or a baseline may compare it.
+func (g *Gate) ChecksMemory() bool {
+	isOfMemory := func(c condition.Condition) bool { return c.Metric.Unit == condition.Bytes }
+	return g.baseline != nil || slices.ContainsFunc(g.conditions, isOfMemory)
+}
+
 // Warnings name the assertions that no run of the benchmark can measure.
 func (g *Gate) Warnings() []string {
 	var lines []string

@@ -244,6 +244,9 @@ func resident(r *connbench.Result) condition.Observation {
 	case last.Storm != nil:
 		return condition.Exactly(float64(last.Storm.Resident), source+" at the end of the last step")
 	}
+	if len(r.Target.PIDs) > 0 {
+		return condition.Unavailable("the run has no memory figure: run the benchmark again with this assertion")
+	}
 	return condition.Unavailable("the target's process is not known: use --pid, --lab or --target")
 }
 
