@@ -142,10 +142,10 @@ func (o *suggestOptions) print(env cli.Env, to aclfile.Format, setup *aclsource.
 	} else {
 		err = o.printACLs(env, to, setup, s)
 	}
-	for _, line := range s.Warnings.Lines() {
+	for _, line := range s.Warnings.GroupedLines() {
 		fmt.Fprintln(env.Stderr, "warning:", line)
 	}
-	for _, line := range s.Notes.Lines() {
+	for _, line := range s.Notes.GroupedLines() {
 		fmt.Fprintln(env.Stderr, "note:", line)
 	}
 	if gaps != "" && s.ACLs != nil { // last, because it can end with commands
