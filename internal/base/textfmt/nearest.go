@@ -20,7 +20,7 @@ func NearestFold(word string, known []string, maxEdits int) string {
 func nearest(word string, known []string, maxEdits int, fold func(string) string) (best string) {
 	length := utf8.RuneCountInString(word)
 	for _, k := range known {
-		if length > len(k)+maxEdits { // spares the comparison with a huge word
+		if knownLength := utf8.RuneCountInString(k); max(length-knownLength, knownLength-length) > maxEdits {
 			continue
 		}
 		folded := fold(k)

@@ -147,13 +147,16 @@ func Lookup(name string) (Config, bool) {
 // All iterates over the broker configs, sorted by name.
 func All() iter.Seq[Config] {
 	return func(yield func(Config) bool) {
-		for _, name := range slices.Sorted(maps.Keys(table())) {
+		for _, name := range sortedNames() {
 			if !yield(table()[name]) {
 				return
 			}
 		}
 	}
 }
+
+//nolint:gochecknoglobals // the list is built once and never modified
+var sortedNames = sync.OnceValue(func() []string { return slices.Sorted(maps.Keys(table())) })
 
 // Resolved is a property key split into its config and its prefixes.
 type Resolved struct {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
@@ -72,12 +73,17 @@ func MeantKey(key string) string {
 	if _, isKafkas := kafkaconfig.Resolve(key); isKafkas || IsBrokerKey(name) {
 		return ""
 	}
+	return textfmt.NearestFold(name, meantKeys(), len(name)/4)
+}
+
+//nolint:gochecknoglobals // the list is built once and never modified
+var meantKeys = sync.OnceValue(func() []string {
 	known := accessKeys()
 	for config := range kafkaconfig.All() {
 		known = append(known, config.Name)
 	}
-	return textfmt.NearestFold(name, known, len(name)/4)
-}
+	return known
+})
 
 // IsBrokerKey tells whether a broker knows the key: Apache Kafka, with KRaft or ZooKeeper, or brokerlab.
 func IsBrokerKey(key string) bool {

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
@@ -66,7 +67,7 @@ const (
 type row struct {
 	class    Class
 	subject  Subject
-	patterns string // for path.Match, separated by white space; without a listener's prefix
+	patterns string // with * as the only wildcard, separated by white space; without a listener's prefix
 }
 
 // rows returns the classification. The first row that matches a key decides.
@@ -112,15 +113,39 @@ func rows() []row {
 	}
 }
 
+// pattern is one pattern of a row.
+type pattern struct {
+	text           string
+	prefix, suffix string // before its first and after its last asterisk
+	subject        Subject
+}
+
+//nolint:gochecknoglobals // the list is built once and never modified
+var patterns = sync.OnceValue(func() (all []pattern) {
+	for _, r := range rows() {
+		for text := range strings.FieldsSeq(r.patterns) {
+			parts := strings.Split(text, "*")
+			all = append(all, pattern{text: text, prefix: parts[0], suffix: parts[len(parts)-1], subject: r.subject})
+		}
+	}
+	return all
+})
+
+func (p pattern) matches(name string) bool {
+	if !strings.HasPrefix(name, p.prefix) || !strings.HasSuffix(name, p.suffix) {
+		return false
+	}
+	matches, _ := path.Match(p.text, name) // the patterns are valid
+	return matches
+}
+
 // Of returns the subject of a key, which may have the prefixes of a listener and a mechanism. A config of Kafka whose
 // value is free text needs a row, because it could name a path, a host or a class. Any other one is [Tuning] by default.
 func Of(key string) Subject {
 	_, name, _ := kafkaconfig.SplitListener(key)
-	for _, r := range rows() {
-		for pattern := range strings.FieldsSeq(r.patterns) {
-			if matches, _ := path.Match(pattern, name); matches { // the patterns are valid
-				return r.subject
-			}
+	for _, p := range patterns() {
+		if p.matches(name) {
+			return p.subject
 		}
 	}
 	if config, known := kafkaconfig.Resolve(key); known && !IsFreeText(&config.Config) {
