@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/brokerlab/brokerlab/broker/configpush"
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
@@ -200,6 +201,12 @@ func unknownKeyMessage(key string) string {
 // nearestName returns the known property whose name has the smallest edit distance from the given name, or "" if none
 // is close enough.
 func nearestName(name string) string {
+	maxDistance := len(name) / 3
+	return textfmt.Nearest(name, knownNames(), maxDistance)
+}
+
+//nolint:gochecknoglobals // the list is built once and never modified
+var knownNames = sync.OnceValue(func() []string {
 	candidates := configpush.DeclaredKeys()
 	for _, t := range []reflect.Type{reflect.TypeFor[properties](), reflect.TypeFor[listenerProperties]()} {
 		for _, p := range listProperties(t) {
@@ -209,6 +216,5 @@ func nearestName(name string) string {
 	for c := range kafkaconfig.All() {
 		candidates = append(candidates, c.Name)
 	}
-	maxDistance := len(name) / 3
-	return textfmt.Nearest(name, candidates, maxDistance)
-}
+	return candidates
+})
