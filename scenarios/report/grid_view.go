@@ -95,6 +95,7 @@ func newGridView(g *Grid) *gridView {
 		}
 		v.addSheet(v.Principals[len(v.Principals)-1], &g.Sheets[i], g.Cells[i])
 	}
+	v.decisionIndexes = nil // its keys repeat all texts, and rendering needs the memory
 	v.Operations = slices.Sorted(maps.Keys(v.operations))
 	v.summarize()
 	for _, gridACL := range g.ACLs {

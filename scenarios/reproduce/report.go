@@ -3,6 +3,7 @@ package reproduce
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,16 +54,37 @@ func (r *Run) Report(title string) *report.Report {
 	return rep
 }
 
-// buildReport builds a report with the given specs first, and then one for each result.
+// buildReport builds a report with the given specs first, and then one for each result. Ginkgo's form of a spec is large,
+// so the report keeps it only for those that junit.xml lists, and the others are converted in batches.
 func (r *Run) buildReport(title string, leadingSpecs []types.SpecReport) *report.Report {
 	run := types.Report{SuiteDescription: title, SuitePath: r.File, StartTime: r.Started, EndTime: time.Now()}
 	run.RunTime = run.EndTime.Sub(r.Started)
-	run.SpecReports = append(make([]types.SpecReport, 0, len(leadingSpecs)+len(r.Results)), leadingSpecs...)
-	for i := range r.Results {
-		run.SpecReports = append(run.SpecReports, r.Results[i].specReport(r.File))
+	total := len(leadingSpecs) + len(r.Results)
+	run.PreRunStats = types.PreRunStats{TotalSpecs: total, SpecsThatWillRun: total}
+	batch := func(from, size int) []types.SpecReport {
+		specs := make([]types.SpecReport, min(size, total-from))
+		for i := range specs {
+			if k := from + i; k < len(leadingSpecs) {
+				specs[i] = leadingSpecs[k]
+			} else {
+				specs[i] = r.Results[k-len(leadingSpecs)].specReport(r.File)
+			}
+		}
+		return specs
 	}
-	run.PreRunStats = types.PreRunStats{TotalSpecs: len(run.SpecReports), SpecsThatWillRun: len(run.SpecReports)}
-	return report.New(title, run)
+	listed := total
+	if total > maxJUnitSpecs { // see [Run.summaryCases]
+		listed = 1
+	}
+	run.SpecReports = batch(0, listed)
+	rep := report.New(title, run)
+	rep.Specs = slices.Grow(rep.Specs, total-len(rep.Specs))
+	const batchSize = 1000
+	for from := listed; from < total; from += batchSize {
+		rep.Specs = append(rep.Specs, report.New(title, types.Report{SpecReports: batch(from, batchSize)}).Specs...)
+	}
+	rep.Conclude()
+	return rep
 }
 
 // specReport converts the result to a Ginkgo spec in the suite of its principal. The spec's location is in labFile,

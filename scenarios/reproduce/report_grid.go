@@ -2,6 +2,7 @@ package reproduce
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -55,6 +56,7 @@ func (r *Run) buildGrid(p *policy) (*report.Grid, error) {
 		FilterNote: "Only the names that were checked have rows. An ACL with a prefix, * or User:* is checked with sample names, and also " +
 			"applies to names that are not shown. brokerlab acls matrix --report covers every name.",
 	}
+	distinct := distinctCells{}
 	for i := range sheets {
 		s := &sheets[i]
 		cells := make([][]report.GridCell, len(s.Resources))
@@ -65,12 +67,25 @@ func (r *Run) buildGrid(p *policy) (*report.Grid, error) {
 				byNetwork[n] = append(byNetwork[n], result)
 			}
 			for _, networkResults := range byNetwork {
-				cells[k] = append(cells[k], gridCell(resource.Type, networkResults))
+				cells[k] = append(cells[k], distinct.share(gridCell(resource.Type, networkResults)))
 			}
 		}
 		g.Cells = append(g.Cells, cells)
 	}
 	return g, nil
+}
+
+// distinctCells holds each cell of a grid once, by a hash of its content. Most cells of a large grid are the same few denials.
+type distinctCells map[[sha256.Size]byte]report.GridCell
+
+// share returns the first cell that has the content of c.
+func (d distinctCells) share(c report.GridCell) report.GridCell {
+	key := sha256.Sum256(fmt.Appendf(nil, "%#v", c))
+	if _, isKnown := d[key]; !isKnown {
+		c.Decisions = slices.Clone(c.Decisions) // without the spare room of append
+		d[key] = c
+	}
+	return d[key]
 }
 
 // gridACLs lists the ACLs for the grid, with the reason for each one that was not exercised.

@@ -40,3 +40,35 @@ func TestTheJUnitFileOfALargeRunHasThePrincipalsAndTheFailures(t *testing.T) {
 		}
 	}
 }
+
+func TestTheReportOfALargeRunHasEveryDecisionInOrder(t *testing.T) {
+	r := &Run{File: "x.yaml"}
+	for i := range maxJUnitSpecs + 1 {
+		r.Results = append(r.Results, Result{Principal: fmt.Sprint("User:", i), Outcome: outcome.Passed})
+	}
+	r.Results[maxJUnitSpecs].Outcome = outcome.Failed
+	rep := r.Report("check")
+	if want := (report.Totals{Specs: 1 + len(r.Results), Passed: maxJUnitSpecs, Failed: 1, Skipped: 1}); rep.Totals != want {
+		t.Fatalf("Totals = %+v, want %+v", rep.Totals, want)
+	}
+	for i := range r.Results {
+		if got := &rep.Specs[1+i]; got.Suite != r.Results[i].Principal || got.Outcome != r.Results[i].Outcome {
+			t.Fatalf("spec %d = %+v, want that of %+v", 1+i, got, r.Results[i])
+		}
+	}
+}
+
+func BenchmarkTheReportOfManyDecisions(b *testing.B) {
+	for _, n := range []int{8000, 80_000} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			r := &Run{File: "x.yaml"}
+			for i := range n {
+				r.Results = append(r.Results, Result{Principal: fmt.Sprint("User:", i/25), Resource: fmt.Sprint("Topic:", i), Outcome: outcome.Passed})
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				r.Report("check")
+			}
+		})
+	}
+}

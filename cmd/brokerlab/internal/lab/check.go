@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -147,6 +148,10 @@ func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Ru
 func (o *checkOptions) writeReport(run *reproduce.Run) error {
 	if o.reportDir == "" {
 		return nil
+	}
+	if os.Getenv("GOGC") == "" { // the reports are the peak of a check's memory, and take little of its time
+		const reportGCPercent = 20
+		defer debug.SetGCPercent(debug.SetGCPercent(reportGCPercent))
 	}
 	reported := *run
 	if len(o.replaced) > 0 {
