@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"github.com/onsi/ginkgo/v2/reporters"
@@ -60,7 +61,7 @@ func TestTheReportOfALargeRunHasEveryDecisionInOrder(t *testing.T) {
 
 func BenchmarkTheReportOfManyDecisions(b *testing.B) {
 	for _, n := range []int{8000, 80_000} {
-		b.Run(fmt.Sprint(n), func(b *testing.B) {
+		b.Run(strconv.Itoa(n), func(b *testing.B) {
 			r := &Run{File: "x.yaml"}
 			for i := range n {
 				r.Results = append(r.Results, Result{Principal: fmt.Sprint("User:", i/25), Resource: fmt.Sprint("Topic:", i), Outcome: outcome.Passed})

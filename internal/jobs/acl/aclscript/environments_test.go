@@ -24,8 +24,13 @@ func wantSameAsSingleReadings(t *testing.T, text string, starts []aclscript.Opti
 
 func TestAReaderNoticesEachWayToUseAVariable(t *testing.T) {
 	starts := []aclscript.Options{
-		{}, {AnyUnknown: true}, {Env: map[string]string{"A": "a"}}, {Env: map[string]string{"B": "b"}},
-		{Env: map[string]string{"A": "a", "B": "b"}}, {Env: map[string]string{"A": "a", "B": "c"}}, {},
+		{},
+		{AnyUnknown: true},
+		{Env: map[string]string{"A": "a"}},
+		{Env: map[string]string{"B": "b"}},
+		{Env: map[string]string{"A": "a", "B": "b"}},
+		{Env: map[string]string{"A": "a", "B": "c"}},
+		{},
 	}
 	for _, text := range []string{
 		`deploy "${B:-x}"`,

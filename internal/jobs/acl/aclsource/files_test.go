@@ -16,24 +16,24 @@ const (
 )
 
 // tree makes a directory of names and contents the working directory.
-func tree(t testing.TB, files ...string) {
-	t.Helper()
-	t.Chdir(t.TempDir())
+func tree(tb testing.TB, files ...string) {
+	tb.Helper()
+	tb.Chdir(tb.TempDir())
 	for i := 0; i < len(files); i += 2 {
 		if err := os.MkdirAll(filepath.Dir(files[i]), 0o700); err != nil {
-			t.Fatal(err)
+			tb.Fatal(err)
 		}
 		if err := os.WriteFile(files[i], []byte(files[i+1]), 0o600); err != nil {
-			t.Fatal(err)
+			tb.Fatal(err)
 		}
 	}
 }
 
-func load(t testing.TB, paths ...string) *aclsource.Setup {
-	t.Helper()
-	s, err := aclsource.Load(t.Context(), aclsource.Options{Files: paths})
+func load(tb testing.TB, paths ...string) *aclsource.Setup {
+	tb.Helper()
+	s, err := aclsource.Load(tb.Context(), aclsource.Options{Files: paths})
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 	return s
 }

@@ -68,15 +68,17 @@ func (r *reader) markAccessFiles() {
 	}
 	callers := indexCallers(texts)
 	isSearched := map[string]bool{} // in the sources
-	for i := 0; i < len(pending); i++ {
-		name := path.Base(pending[i].location)
-		if pending[i].kind != filekind.Credentials {
+	for len(pending) > 0 { // mark adds to it
+		in := pending[0]
+		pending = pending[1:]
+		name := path.Base(in.location)
+		if in.kind != filekind.Credentials {
 			for _, k := range callers[name] {
 				mark(texts[k])
 			}
 			delete(callers, name)
 		}
-		if pending[i].kind != filekind.Script || isSearched[name] {
+		if in.kind != filekind.Script || isSearched[name] {
 			continue
 		}
 		isSearched[name] = true

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -59,7 +60,7 @@ func TestAConsumersQuotaNeedsAWindowWhenAProducerOfItsTopicConnects(t *testing.T
 
 func BenchmarkAStepThatConnectsManyGroups(b *testing.B) {
 	for _, n := range []int{200, 2000} {
-		b.Run(fmt.Sprint(n), func(b *testing.B) {
+		b.Run(strconv.Itoa(n), func(b *testing.B) {
 			var names, clients []string
 			for i := range n {
 				names = append(names, fmt.Sprint("g", i))
