@@ -68,7 +68,7 @@ func (r *reader) markAccessFiles() {
 	}
 	callers := indexCallers(texts)
 	isSearched := map[string]bool{} // in the sources
-	for len(pending) > 0 { // mark adds to it
+	for len(pending) > 0 {          // mark adds to it
 		in := pending[0]
 		pending = pending[1:]
 		name := path.Base(in.location)
