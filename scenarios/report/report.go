@@ -381,20 +381,28 @@ func (r *Report) Write(folder string) error {
 	if err := outfile.MkdirAll(folder); err != nil {
 		return fmt.Errorf("create the report directory: %w", err)
 	}
-	text, err := json.MarshalIndent(r, "", "  ")
-	if err != nil {
-		return fmt.Errorf("write %s: %w", JSONFile, err)
-	}
-	page, err := r.HTML()
-	if err != nil {
-		return fmt.Errorf("write %s: %w", HTMLFile, err)
-	}
-	err = errors.Join(writeFile(folder, JSONFile, append(text, '\n')), writeFile(folder, HTMLFile, page))
+	err := errors.Join(r.writeJSON(folder), r.writeHTML(folder)) // one at a time, because each can be large
 	forJUnit := *r
 	if err != nil { // the run ends with this error
 		forJUnit.SetVerdict(r.WithError(err))
 	}
 	return errors.Join(err, forJUnit.writeJUnit(folder))
+}
+
+func (r *Report) writeJSON(folder string) error {
+	text, err := json.MarshalIndent(r, "", "  ")
+	if err != nil {
+		return fmt.Errorf("write %s: %w", JSONFile, err)
+	}
+	return writeFile(folder, JSONFile, append(text, '\n'))
+}
+
+func (r *Report) writeHTML(folder string) error {
+	page, err := r.HTML()
+	if err != nil {
+		return fmt.Errorf("write %s: %w", HTMLFile, err)
+	}
+	return writeFile(folder, HTMLFile, page)
 }
 
 // writeFile writes a world-readable file of the report into dir.
