@@ -43,8 +43,8 @@ type reader struct {
 	byName       map[string][]*input // the inputs and the texts embedded in them, by base name
 	setters      func() *setters     // indexed at the first use, which is after readProcesses
 	hasDirectory bool
-	// hasIndexedVariables is set once [reader.indexUnread] has added the files with variables.
-	hasIndexedVariables bool
+	// withVariables is the first gap whose principal may come from a variable, or nil.
+	withVariables *gap
 	warned              map[string]bool
 
 	candidates []candidate // the brokers defined in the files, one of which may supply the settings

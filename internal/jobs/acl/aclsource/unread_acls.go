@@ -2,6 +2,7 @@ package aclsource
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net/url"
@@ -31,6 +32,7 @@ func MissingACLs(notes []string) string {
 
 // findMissingACLs records the files that may have ACLs that were not read.
 func (r *reader) findMissingACLs() {
+	r.indexVariables()
 	for _, in := range r.inputs {
 		for _, g := range in.gaps {
 			if !g.isSelfContained || g.mayApply {
@@ -133,27 +135,29 @@ func (r *reader) indexUnread(in *input, g gap) {
 	if spellsOut || !strings.ContainsAny(text, "$`") || in.isIndexed {
 		return
 	}
-	sources := []*input{in, in.file()}
-	if !r.hasIndexedVariables {
-		r.hasIndexedVariables = true
-		sources = append(sources, r.filesWithVariables()...)
+	r.indexWhole(place, in)
+	r.indexWhole(place, in.file())
+	r.withVariables = cmp.Or(r.withVariables, &place)
+}
+
+// indexVariables adds the files that may give a gap its principal. It needs the final kinds of the files.
+func (r *reader) indexVariables() {
+	if r.withVariables == nil {
+		return
 	}
-	for _, source := range sources {
-		if !source.isIndexed {
-			source.isIndexed = true
-			r.unreadWords.add(place, string(source.text))
+	for _, file := range r.inputs {
+		hasVariables := file.kind == filekind.Variables || givesVariablesToPods(file.text)
+		if hasVariables && !file.hidden {
+			r.indexWhole(*r.withVariables, file)
 		}
 	}
 }
 
-func (r *reader) filesWithVariables() (files []*input) {
-	for _, file := range r.inputs {
-		hasVariables := file.kind == filekind.Variables || givesVariablesToPods(file.text)
-		if hasVariables && !file.hidden {
-			files = append(files, file)
-		}
+func (r *reader) indexWhole(place gap, in *input) {
+	if !in.isIndexed {
+		in.isIndexed = true
+		r.unreadWords.add(place, string(in.text))
 	}
-	return files
 }
 
 // givesVariablesToPods reports whether a text may have a ConfigMap, a Secret in plain text, or a generator of one.

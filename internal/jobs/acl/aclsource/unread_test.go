@@ -1,6 +1,7 @@
 package aclsource_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -199,5 +200,18 @@ func TestAScriptThatMovesToAnotherClustersDirectoryIsADoubt(t *testing.T) {
 	tree(t, files...)
 	if doubt := doubtOf(t, "old", "new"); !strings.Contains(doubt, "new/prod/eve.sh") {
 		t.Errorf("doubt = %q, want the script", doubt)
+	}
+}
+
+func TestAnUnreadCommandOfAServiceMayTakeItsPrincipalFromTheEnvFile(t *testing.T) {
+	tree(t, "d/acls.sh", grantEve, "d/vars", "WHO=User:carol\n", "d/docker-compose.yml", compose+`    env_file: [vars]
+    healthcheck:
+      test: kafka-acls --bootstrap-server b:9092 --add --allow-principal "$$WHO" --operation Read --topic t
+`)
+	s := load(t, "d")
+	for name, isUnread := range map[string]bool{"carol": true, "dave": false} {
+		if err := s.CheckReadFor(name); errors.Is(err, aclsource.ErrUnread) != isUnread {
+			t.Errorf("CheckReadFor(%s) = %v, want no answer: %t", name, err, isUnread)
+		}
 	}
 }
