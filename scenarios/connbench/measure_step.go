@@ -174,7 +174,7 @@ func (r *run) measureIdle(ctx context.Context, s *Step) {
 		s.Listing = r.timeListing(ctx)
 	}
 	if !r.measuresMemoryAt(s.Connections) && len(r.result.Target.PIDs) > 0 {
-		r.noteUnknown("memory below %s connections: it is measured only with --settle or --save", number(r.options.MemoryFrom))
+		r.noteUnknown("memory below %s connections: add --settle 3s to measure it", number(r.options.MemoryFrom))
 	}
 	sinceBaseline := s.Connections - r.probes.count() // the probes connected before the baseline
 	s.setBytesPerConnection(r.result.Baseline, sinceBaseline)

@@ -79,7 +79,7 @@ failing, so a client with no response within --timeout counts as failed. If it h
 short of the broker's file descriptor limit, at which Apache Kafka exits, and of its container's memory limit.
 
 A step of fewer than 1,000 connections has no memory figures, and does not wait for memory to settle. It has them with --settle,
---gc, --save, --report, --compare, --baseline or an assertion about memory.
+--gc, --save, --format json, --report, --compare, --baseline or an assertion about memory.
 
 The verdict names the limit that was reached, from the target's configs and the clients' counts. A creation rate is also named
 when it only delays clients. A shortage of ports or file descriptors on the client side is reported as that. If the evidence
@@ -276,7 +276,7 @@ func (o *benchOptions) measure(ctx context.Context, options *connbench.Options) 
 
 // needsMemoryOfAllSteps reports whether memory figures are kept, compared, checked or asked for.
 func (o *benchOptions) needsMemoryOfAllSteps() bool {
-	isSaved := o.save != "" || o.report != ""
+	isSaved := o.save != "" || o.report != "" || o.format == cli.FormatJSON // which can be a baseline
 	isCompared := len(o.compare) > 0
 	isChecked := o.gate != nil && o.gate.ChecksMemory()
 	return isSaved || isCompared || isChecked || o.changed("settle") || o.collect

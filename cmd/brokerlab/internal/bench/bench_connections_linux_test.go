@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchgate"
 )
 
@@ -45,6 +46,7 @@ func TestSmallStepsWaitForMemoryOnlyIfItsFiguresAreUsed(t *testing.T) {
 		{name: "--settle", changed: "settle", want: true},
 		{name: "--gc", options: benchOptions{collect: true}, want: true},
 		{name: "--save", options: benchOptions{save: "run.json"}, want: true},
+		{name: "--format json", options: benchOptions{format: cli.FormatJSON}, want: true},
 		{name: "--report", options: benchOptions{report: "run.html"}, want: true},
 		{name: "--compare", options: benchOptions{compare: []string{"run.json"}}, want: true},
 	} {
