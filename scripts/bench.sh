@@ -129,7 +129,7 @@ for part in "${parts[@]}"; do
 	steal=$(awk '{ printf "%.0f", 100 * ($3 - $1) / ($4 - $2 + 1) }' <<<"$before $(ticks)")
 	echo "steal: $steal" >>"$out/$part.txt"
 	problems=$(awk '/^ *--- SKIP/ { sub(/^ *[a-z_]+\.go:[0-9]+: /, "", last); sub(/#[0-9]+$/, "", $3); text = "  skipped: " $3 ": " last; if (!seen[text]++) print text }
-		/^failed: / { print "  " $0 } { last = $0 }' "$out/$part.txt")
+		/^failed: |grows too fast/ { print "  " $0 } { last = $0 }' "$out/$part.txt")
 	[[ $problems != *"  failed: "* ]] || status=1
 	summary+=("$(printf '%-12s %4d s, %2d %% CPU steal' "$part" $((SECONDS - began)) "$steal")" ${problems:+"$problems"})
 done
