@@ -78,6 +78,18 @@ func TestLongAThiefIsThrownOutOnlyByTheWholeRemedy(t *testing.T) {
 			replacements: []string{"second-secret", "alice-secret", "timeout: 1m", "timeout: 30s"},
 			cause:        harness.Cause{Kind: "allow", By: "password", Step: 3},
 		},
+		"a restart alone": {
+			text: harness.SingleBroker + harness.PlainSubnet + `name: restart
+topics: {t: {}}
+clients:
+  thief: {count: 2, listener: SASL_SSL, user: alice, mechanism: SCRAM-SHA-512, behaviour: consume, topic: t, reconnect: java}
+  shop: {count: 2, listener: SASL_SSL, user: alice, mechanism: SCRAM-SHA-512, app: java-producer, topic: t}
+steps:
+  - {connect: [thief, shop], until: {working: 100%, thief.connected: 2}, timeout: 1m}
+  - {restart: broker1, until: {working: 100%, thief.connected: 0, thief.failed: "> 0"}, timeout: 20s}
+`,
+			cause: harness.Cause{Kind: "allow", By: "password"},
+		},
 		"a certificate": {text: leakedCertificate},
 		"a certificate that is kept twice, by a group that starts again": {
 			text: leakedCertificate,

@@ -190,7 +190,8 @@ func TestALockoutThatDoesNotHappenNamesTheNearestLimit(t *testing.T) {
 		{
 			"  - {connect: apps, until: {connected: 6}}\n" +
 				"  - {config: {broker1: {max.connections.per.ip: 2}}, for: 300ms, assert: {connected: 2}}",
-			nil, harness.Cause{Kind: "room", By: maxPerIP, Step: 2},
+			nil,
+			harness.Cause{Kind: "room", By: maxPerIP, Step: 2},
 		},
 	} {
 		code, r := harness.RunScenarios(t, append(c.set, harness.WriteFile(t, t.TempDir(), "near.yaml", head+c.steps))...)

@@ -100,11 +100,7 @@ func (e *Evidence) limitFinding(same []reachedLimit) verdict.Finding {
 		what = fmt.Sprintf("the accept queue is full %s, with %s", placeOf(same), l.setting())
 	}
 	if len(harmed) > 0 && !fits {
-		who := harmed.Who() + " could not connect"
-		if l.kind == verdict.CauseRate { // it also delays clients that have connected since
-			who = harmed.Title() + " had to wait"
-		}
-		what = who + ": " + what
+		what = describeHarm(l, harmed) + ": " + what
 	}
 	place := placeSentence(e.State.Node(l.broker).Place(l.key))
 	f := newFinding(l.kind, l.key, harmed, l.since, what, demand, e.holderSentence(l, users, harmed), l.origin, place)
@@ -120,6 +116,18 @@ func (e *Evidence) limitFinding(same []reachedLimit) verdict.Finding {
 	mayEvict := func(broker string) bool { return e.mayHaveEvicted(broker, harmed) }
 	f.MayEvict = l.kind == verdict.CauseLimit && !l.isPerAddress && slices.ContainsFunc(f.Brokers, mayEvict)
 	return f
+}
+
+// describeHarm says what a limit has done to groups. A rate has also delayed clients that have connected since, so they
+// cannot be counted.
+func describeHarm(l *reachedLimit, harmed verdict.Groups) string {
+	if l.kind != verdict.CauseRate {
+		return harmed.Who() + " could not connect"
+	}
+	stillWaitingFirst := slices.SortedStableFunc(slices.Values(harmed), func(a, b *verdict.Group) int {
+		return b.Lacking() - a.Lacking()
+	})
+	return verdict.Groups(stillWaitingFirst).Title() + " had to wait"
 }
 
 // mayHaveEvicted reports whether a full broker may have closed connections of the groups to make room. Apache Kafka

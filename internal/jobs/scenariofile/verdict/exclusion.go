@@ -69,7 +69,8 @@ func (l *Ledger) noteExclusions(passed []topology.Check) {
 	for _, g := range all {
 		isRejected := g.Counts[fleet.CountDenied] > 0 || g.Counts[fleet.CountFailed] > 0
 		isServed := g.Lacking()+g.Health.Failing == 0
-		isExpected := (isRejected || !isServed) && slices.ContainsFunc(passed, func(c topology.Check) bool {
+		isHarmed := isRejected || !isServed // asked first, because the conditions sum over all groups
+		isExpected := isHarmed && slices.ContainsFunc(passed, func(c topology.Check) bool {
 			return g.isMeasuredBy(&c) && (all.expectsHarm(&c, g) || all.expectsUnserved(&c, g))
 		})
 		h := l.history(g.Spec.Name)
