@@ -45,7 +45,7 @@ type reader struct {
 	hasDirectory bool
 	// withVariables is the first gap whose principal may come from a variable, or nil.
 	withVariables *gap
-	warned              map[string]bool
+	warned        map[string]bool
 
 	candidates []candidate // the brokers defined in the files, one of which may supply the settings
 	processes  []*process

@@ -55,7 +55,7 @@ func validCredentials(e *Evidence) []verdict.Finding {
 		f := newFinding(verdict.CauseAllow, by, verdict.Groups{g}, replaced,
 			fmt.Sprintf("group %s can still log in as %s: %s", g.Spec.Name, g.Spec.User.Name, why),
 			stepSentence(replaced), certificateAdvice(replaced, g), denialSentence(g))
-		f.IsWeak, f.IsLasting = true, true // so it comes before a restart that is over
+		f.IsWeak, f.IsLasting = true, true                                       // so it comes before a restart that is over
 		reliesOnDenials := denialSentence(g) != "" && c.Metric.Name != "working" // which denials do lower
 		return f, c.Metric.Name == "failed" || replaced != nil || reliesOnDenials
 	})
