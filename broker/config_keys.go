@@ -202,12 +202,11 @@ func unknownKeyMessage(key string) string {
 // is close enough.
 func nearestName(name string) string {
 	maxDistance := len(name) / 3
-	return textfmt.Nearest(name, knownNames(), maxDistance)
+	return textfmt.Nearest(name, slices.Concat(configpush.DeclaredKeys(), builtInNames()), maxDistance)
 }
 
 //nolint:gochecknoglobals // the list is built once and never modified
-var knownNames = sync.OnceValue(func() []string {
-	candidates := configpush.DeclaredKeys()
+var builtInNames = sync.OnceValue(func() (candidates []string) {
 	for _, t := range []reflect.Type{reflect.TypeFor[properties](), reflect.TypeFor[listenerProperties]()} {
 		for _, p := range listProperties(t) {
 			candidates = append(candidates, p.name)
