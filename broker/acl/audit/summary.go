@@ -168,9 +168,10 @@ func (s *summarizer) addResource(r Resource) error {
 // inherits reports whether r has the permissions of the enclosing prefix, apart from the ACLs on its own pattern, and
 // that prefix has been evaluated. It has not if it has no representative resource, or if a single name is selected.
 func (s *summarizer) inherits(r Resource) bool {
-	irregular := r.Type == acl.Cluster || r.Type == acl.User || r.Others == acl.AnyName ||
-		strings.HasPrefix(r.Name, acl.AnyName)
-	return !irregular && s.allPrefixesPresent && s.Name == ""
+	hasSpecialType := r.Type == acl.Cluster || r.Type == acl.User
+	hasWildcard := r.Others == acl.AnyName || strings.HasPrefix(r.Name, acl.AnyName)
+	isPrefixEvaluated := s.allPrefixesPresent && s.Name == ""
+	return !hasSpecialType && !hasWildcard && isPrefixEvaluated
 }
 
 // distinguishingPatterns narrows down which principals must be evaluated for r: only a principal with an ACL on a

@@ -279,7 +279,8 @@ func (o *benchOptions) needsMemoryOfAllSteps() bool {
 	isSaved := o.save != "" || o.report != "" || o.format == cli.FormatJSON // which can be a baseline
 	isCompared := len(o.compare) > 0
 	isChecked := o.gate != nil && o.gate.ChecksMemory()
-	return isSaved || isCompared || isChecked || o.changed("settle") || o.collect
+	isAskedFor := o.changed("settle") || o.collect
+	return isSaved || isCompared || isChecked || isAskedFor
 }
 
 // applyLoadFlags copies the flags that describe the load into options. A negative warm-up count selects the default: a

@@ -139,7 +139,8 @@ func (r *reader) judgeSetter(in *input, isEvaluated bool, open []string, inPassa
 	matters := func(name string) bool {
 		_, isOpen := slices.BinarySearch(open, name)
 		isUsed := isEnvironment && (inPassages[name] || name == "COMPOSE_PROFILES")
-		return isUsed || (mayOverride && (isOpen || usedBelow[name]))
+		overrides := mayOverride && (isOpen || usedBelow[name])
+		return isUsed || overrides
 	}
 	lines := strings.Split(filekind.WithoutComments(string(in.text)), "\n")
 	for i, line := range slices.Backward(lines) { // a variable can use earlier ones
