@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // The limits on the number of client groups and on the bytes that they take in a lab file. A whole lab file may have
@@ -136,12 +136,12 @@ func (r *replayPlanner) exceededLimits() map[string]bool {
 		}
 	}
 	for _, c := range r.clients {
-		for _, key := range []string{quota.MaxConnections.String(), quota.ListenerMaxConnections.Key(c.listener)} {
+		for _, key := range []string{"max.connections", serverconfig.Prefix(c.listener) + "max.connections"} {
 			count(counter{broker: c.broker, key: key}, r.config.Properties[key])
 		}
 		key, limit := overridesKey, overrides[c.address]
 		if limit == "" {
-			key = quota.MaxConnectionsPerIP.String()
+			key = "max.connections.per.ip"
 			limit = r.config.Properties[key]
 		}
 		count(counter{c.broker, key, c.address}, limit)
