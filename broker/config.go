@@ -14,8 +14,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/internal/provider"
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
-	"github.com/brokerlab/brokerlab/broker/quota"
 	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/broker/feature"
+	"github.com/brokerlab/brokerlab/internal/kafka/feature"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 	"github.com/brokerlab/brokerlab/broker/internal/inetaddress"
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
-	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 )
 
 // loadLimits reads the quota window and resolves the per-IP overrides; an offline loader only parses them. The other

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/configpush"
-	"github.com/brokerlab/brokerlab/broker/configpush/fault"
-	pushlog "github.com/brokerlab/brokerlab/broker/configpush/log"
-	"github.com/brokerlab/brokerlab/broker/configpush/store"
 	"github.com/brokerlab/brokerlab/broker/internal/api"
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
+	"github.com/brokerlab/brokerlab/broker/internal/pushpolicy/fault"
+	pushlog "github.com/brokerlab/brokerlab/broker/internal/pushpolicy/log"
+	"github.com/brokerlab/brokerlab/broker/internal/pushpolicy/store"
 )
 
 // Two keys of KIP-1324 (pushed client configurations), and log.dirs, whose value is passed to config push policies.

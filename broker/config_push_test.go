@@ -24,7 +24,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/configpush"
-	"github.com/brokerlab/brokerlab/broker/configpush/store"
+	"github.com/brokerlab/brokerlab/broker/internal/pushpolicy/store"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker"
-	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
+	"github.com/brokerlab/brokerlab/internal/kafka/feature"
 )
 
 // startProxyOf starts a proxy in front of a cluster that does not identify as brokerlab engine, and so counts as Kafka.

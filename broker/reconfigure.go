@@ -19,8 +19,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 	"github.com/brokerlab/brokerlab/broker/internal/network"
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
-	"github.com/brokerlab/brokerlab/broker/quota"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/kernelcount"
 )

@@ -10,7 +10,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/brokerlab/brokerlab/netlab/netns"
+	"github.com/brokerlab/brokerlab/internal/base/netns"
 )
 
 // Command describes a program to run in a node or subnet.

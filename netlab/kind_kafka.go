@@ -19,9 +19,9 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaagent"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/internal/endpoint"
 	"github.com/brokerlab/brokerlab/netlab/internal/localize"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

@@ -5,7 +5,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 )
 
 // fakeJavaHome returns a JAVA_HOME whose java only prints this version.

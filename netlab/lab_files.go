@@ -9,13 +9,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/netns"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab/internal/endpoint"
-	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/brokerlab/brokerlab/internal/base/netns"
 	"github.com/brokerlab/brokerlab/netlab/internal/tunlink"
-	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

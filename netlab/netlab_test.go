@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 )
 
 // sourceSeenByNode dials the node "web" from source, and returns the client address that the node saw.

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/base/netns"
 	"github.com/brokerlab/brokerlab/netlab/internal/tunlink"
-	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

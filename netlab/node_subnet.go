@@ -10,10 +10,10 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/brokerlab/brokerlab/internal/base/netns"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/kafka/requestlog"
 	"github.com/brokerlab/brokerlab/netlab/internal/endpoint"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
-	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/brokerlab/brokerlab/netlab/netns"
+	"github.com/brokerlab/brokerlab/internal/base/netns"
 )
 
 // portForwarder forwards connections from a port on the host's 127.0.0.1 to a node. The node sees the router's address

@@ -17,9 +17,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/netns"
 	"github.com/brokerlab/brokerlab/internal/base/rootless"
 	"github.com/brokerlab/brokerlab/internal/kafka/requestlog"
-	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

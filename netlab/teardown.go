@@ -14,7 +14,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/netlab/netns"
+	"github.com/brokerlab/brokerlab/internal/base/netns"
 )
 
 // teardown kills the lab's processes, and removes its links, mounts, cgroups and directory. The caller holds the lab's

@@ -32,7 +32,7 @@ acls         broker/acl                       Authorize                 200ms  5
 acls         broker                           AuthorizedRequest         5000x  3  3
 startup      scenarios/bench                  Startup                   1x     1  3
 limits       scenarios/bench                  FreedSlot                 1x     1  3
-limits       broker/quota                     Acquire                   200ms  5  2
+limits       broker/internal/quota                     Acquire                   200ms  5  2
 limits       broker/internal/network          Accept                    500ms  5  2
 hostile      scenarios/bench                  Hostile                   1x     1  8
 kernel       bpf/sockacct                     Connection                20x    3  3
@@ -40,7 +40,7 @@ links        netlab                           LinkRTT                   1x     3
 growth       internal/dev/growth              Growth                    1x     1  40
 engine       broker/internal/engine           Do                        200ms  5  2
 engine       broker/internal/engine/batch     GuardProduce              200ms  5  2
-pushes       broker/configpush/store          Process/file              2560x  3  2
+pushes       broker/internal/pushpolicy/store          Process/file              2560x  3  2
 metadata     broker/internal/metadata         CreateRules|LoadRules     1x     3  3
 metadata     broker/internal/metadata         Join/snapshot             1x     3  3
 metadata     broker/internal/metadata         Propagation               1000x  5  2

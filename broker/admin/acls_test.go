@@ -10,7 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 )
 
 // readOrdersACL returns an ACL that allows alice to read the topic "orders" from host.

@@ -15,8 +15,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/broker/feature"
+	"github.com/brokerlab/brokerlab/internal/kafka/feature"
 )
 
 // MetadataVersion is what one broker reports about the feature metadata.version. Both levels are 0 for a broker without

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 )
 
 func TestKafkaNodeHasBrokerKeysAndAVersion(t *testing.T) {

@@ -3,8 +3,8 @@ package topology
 import (
 	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/step/action"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 // FileNodeChange holds the settings that change when nodes start again. The nodes keep their data.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/admin"
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 

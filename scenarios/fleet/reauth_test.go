@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/broker"
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 )
 
 // goTest runs the real `go test` on a package in testdata/cached. The files of its lab are outside the module, where

@@ -25,9 +25,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv/testkafka"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 	"github.com/brokerlab/brokerlab/internal/observe/snapshot"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 // Population holds the snapshot whose connections a scenario replays, and the limits on how much of it runs on one

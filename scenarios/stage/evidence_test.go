@@ -11,8 +11,8 @@ import (
 
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/base/netns"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
-	"github.com/brokerlab/brokerlab/netlab/netns"
 )
 
 func TestEvidenceDirNameIsSafeAndShort(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/internal/base/netns"
 	"github.com/brokerlab/brokerlab/internal/base/proc"
-	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/selfstart"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv/testbinary"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )

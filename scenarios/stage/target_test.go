@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 func TestParseTargetRoundTripsAndRejectsInvalidNames(t *testing.T) {

@@ -20,9 +20,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"go.uber.org/goleak"
 
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/configpush"
 	"github.com/brokerlab/brokerlab/broker/configpush/push"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 )
 
 // recordingPolicy is a policy that records all pushes, for the tests' brokers.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 	"github.com/brokerlab/brokerlab/broker/internal/network"
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
 // Limits provides the connection limits and their usage. *quota.Connections implements it.

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/brokerlab/brokerlab/broker/internal/network"
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
 // The default and the maximum number of connections in a DescribeConnectionTimeline response.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/kafka/feature"
 )
 
 // describeClusterMetadata returns this broker's metadata status and the brokers it knows.

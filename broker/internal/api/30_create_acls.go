@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
+	"github.com/brokerlab/brokerlab/internal/kafka/feature"
 )
 
 // noAuthorizerMessage is the error message for a change of ACLs on a broker without an authorizer.

@@ -2,8 +2,8 @@ package api
 
 import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
 // ClientQuotas are the byte-rate quotas of one broker. As in Kafka, each broker measures only its own traffic.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
 // maxQuotaRows bounds each list of client quotas in a DescribeLimits response.

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
+	"github.com/brokerlab/brokerlab/internal/kafka/feature"
 )
 
 // Names of the feature for eligible leader replicas (KIP-966), and of the config that can be set only cluster-wide

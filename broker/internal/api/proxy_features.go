@@ -3,7 +3,7 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/broker/feature"
+	"github.com/brokerlab/brokerlab/internal/kafka/feature"
 )
 
 // isKafkaFeature reports whether this broker is a proxy that leaves the named feature to Kafka. A proxy has only its

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/brokerlab/brokerlab/broker/feature"
+	"github.com/brokerlab/brokerlab/internal/kafka/feature"
 )
 
 // The reasons for rejecting a change. A [RejectedError] wraps them.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 )
 
 // acceptedSocket is a socket that has been accepted, but not registered with a loop.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 

@@ -6,7 +6,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 )
 
 // startBenchmarkServer starts a server with one listener and the given limits.

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 	"github.com/brokerlab/brokerlab/broker/protocol"
-	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
 // phase is the stage of a connection's life cycle. Only the connection's loop reads and writes it.

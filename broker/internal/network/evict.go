@@ -3,7 +3,7 @@ package network
 import (
 	"time"
 
-	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 )
 
 // evictInterval is the longest that a loop waits for events while a connection limit is exceeded, as in Kafka.

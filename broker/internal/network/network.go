@@ -32,7 +32,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/internal/panics"
-	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 )
 
 // Listener is the configuration of one listener. It must not be modified after [Server.Listen].

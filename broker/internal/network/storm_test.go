@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 

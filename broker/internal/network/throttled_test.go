@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/broker/quota"
+	"github.com/brokerlab/brokerlab/broker/internal/quota"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 

@@ -83,16 +83,16 @@ func mayImport(f sourceFile, dir string) bool {
 // standard library and the packages listed for it.
 func purePackages() map[string][]string {
 	return map[string][]string{
-		"broker/acl":     {"github.com/gaissmai/bart", module + "/internal/kafka/aclneeds"},
-		"broker/quota":   {},
-		"broker/feature": {},
+		"broker/acl":             {"github.com/gaissmai/bart", module + "/internal/kafka/aclneeds"},
+		"broker/internal/quota":  {},
+		"internal/kafka/feature": {},
 
 		"internal/kafka/aclneeds": {},
 
-		"broker/configpush":       {module + "/broker/protocol"},
-		"broker/configpush/log":   {module + "/broker/configpush"},
-		"broker/configpush/store": {module + "/broker/configpush", "modernc.org/sqlite", "modernc.org/sqlite/lib"},
-		"broker/configpush/fault": {module + "/broker/configpush"},
+		"broker/configpush":                {module + "/broker/protocol"},
+		"broker/internal/pushpolicy/log":   {module + "/broker/configpush"},
+		"broker/internal/pushpolicy/store": {module + "/broker/configpush", "modernc.org/sqlite", "modernc.org/sqlite/lib"},
+		"broker/internal/pushpolicy/fault": {module + "/broker/configpush"},
 	}
 }
 
@@ -155,8 +155,8 @@ func TestOnlyTheConfigPushStoreImportsADatabase(t *testing.T) {
 	for _, f := range parseModule(t) {
 		for _, spec := range f.ast.Imports {
 			path := importPath(spec)
-			if f.dir != "broker/configpush/store" && (strings.HasPrefix(path, "modernc.org/") || path == "database/sql" && !f.isTest) {
-				t.Errorf("%s/%s imports %s: only broker/configpush/store does", f.dir, f.name, path)
+			if f.dir != "broker/internal/pushpolicy/store" && (strings.HasPrefix(path, "modernc.org/") || path == "database/sql" && !f.isTest) {
+				t.Errorf("%s/%s imports %s: only broker/internal/pushpolicy/store does", f.dir, f.name, path)
 			}
 		}
 	}
@@ -164,11 +164,11 @@ func TestOnlyTheConfigPushStoreImportsADatabase(t *testing.T) {
 
 func TestOnlyNetnsLocksThreads(t *testing.T) {
 	for _, f := range parseModule(t) {
-		if f.isTest || isUnder(f.dir, "netlab/netns") {
+		if f.isTest || isUnder(f.dir, "internal/base/netns") {
 			continue
 		}
 		if callsFunction(f.ast, "runtime", "LockOSThread") {
-			t.Errorf("%s/%s locks a thread: only netlab/netns does", f.dir, f.name)
+			t.Errorf("%s/%s locks a thread: only internal/base/netns does", f.dir, f.name)
 		}
 	}
 }

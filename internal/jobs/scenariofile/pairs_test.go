@@ -16,7 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/program"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/netlab"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )

@@ -7,8 +7,8 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/observe/kernel"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 // Tools looks for the programs that only Apache Kafka needs.

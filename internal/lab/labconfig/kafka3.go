@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

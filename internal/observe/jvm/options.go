@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 )
 
 // memoryOption matches sizes, switches and numbers. Options with other values can hold paths, commands and secrets.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 )
 
 func TestOldestRequestVersionsAreThoseOfTheReleases(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/feature"
+	"github.com/brokerlab/brokerlab/internal/kafka/feature"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 // Values of [Version.Source]. That of a live cluster is "the cluster at " and its name; that of a release

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/broker"
-	"github.com/brokerlab/brokerlab/netlab/netns"
+	"github.com/brokerlab/brokerlab/internal/base/netns"
 )
 
 // InProcess counts the sockets of the network namespace of a process.

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/brokerlab/brokerlab/netlab/netns"
+	"github.com/brokerlab/brokerlab/internal/base/netns"
 )
 
 // Limits of the server. The timeouts keep a stalled client from holding resources.

@@ -14,9 +14,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/netns"
 	"github.com/brokerlab/brokerlab/internal/base/sockdiag"
 	"github.com/brokerlab/brokerlab/netlab"
-	"github.com/brokerlab/brokerlab/netlab/netns"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

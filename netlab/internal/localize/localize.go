@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

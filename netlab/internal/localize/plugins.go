@@ -10,8 +10,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv/testkafka"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalog"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 const (

@@ -4,9 +4,9 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclimpact"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/kafka/feature"
 )
 
 // checkCreation makes the result inconclusive if the change adds CIDR ACLs that the cluster refuses.

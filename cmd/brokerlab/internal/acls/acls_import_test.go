@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 )
 
 func TestACLsWithoutAResponseAreNeitherCreatedNorRefused(t *testing.T) {

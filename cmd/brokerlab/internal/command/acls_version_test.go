@@ -11,9 +11,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/acls"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 )
 
 const aclCSVHeader = "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host"

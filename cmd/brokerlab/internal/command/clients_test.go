@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 )
 
 const pushTime = 1_790_000_000_000

@@ -10,7 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab"
 	"github.com/brokerlab/brokerlab/broker/aclfile"
 	embedded "github.com/brokerlab/brokerlab/cmd/brokerlab/internal/examples"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 )
 
 // addCompletions lets the shell complete the arguments and flag values of c and of all commands below it. What they take is read

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 	"github.com/brokerlab/brokerlab/internal/base/software"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 )
 
 func writeProperties(t *testing.T, lines ...string) string {

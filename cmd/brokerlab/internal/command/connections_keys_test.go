@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 )
 
 // joinedLines returns the lines of a command's output with single spaces, joined by "|".

@@ -14,9 +14,9 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/brokerlab/brokerlab/internal/base/netns"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaagent"
-	"github.com/brokerlab/brokerlab/netlab/netns"
 )
 
 const nobodyID = 65534

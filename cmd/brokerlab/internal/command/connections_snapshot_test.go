@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 )
 
 // savedList returns a list of a node at a minute, or without a time if that is 0. It has a connection of each user, or of user/client ID.

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 )
 
 // firstColumn returns the first field of each line of a table, without the heading.

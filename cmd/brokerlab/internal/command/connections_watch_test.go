@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 )
 
 // lineBuffer is a buffer that one goroutine can write while another reads its lines.

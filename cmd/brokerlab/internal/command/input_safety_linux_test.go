@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 )
 
 func fileWith(t *testing.T, name, text string) string {

@@ -18,8 +18,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/internal/dev/vendormock"
 )

@@ -19,9 +19,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/dev/admintest"
 	"github.com/brokerlab/brokerlab/internal/dev/browsertest"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/netlab"

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/software"
+	"github.com/brokerlab/brokerlab/internal/kafka/feature"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 

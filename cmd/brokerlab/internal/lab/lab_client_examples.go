@@ -11,9 +11,9 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/kafka/toolcommand"
 	"github.com/brokerlab/brokerlab/netlab"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 // exampleTopic is the topic in the printed client commands. Brokers create it on first use.

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 // nodeOperation describes a subcommand that starts, stops, kills or restarts the program of one node.

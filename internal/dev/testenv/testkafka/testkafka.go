@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 )
 
 // Host is the address of the default listeners. Outgoing connections use 127.0.0.1 as their source address, so none of

@@ -8,10 +8,10 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/acl/audit"
-	"github.com/brokerlab/brokerlab/broker/feature"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclcommand"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/kafka/feature"
 )
 
 // checkSettings refuses sides that differ, or may differ, in more than their ACLs.

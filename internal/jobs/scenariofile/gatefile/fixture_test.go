@@ -16,7 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gatefile"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/inputs"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

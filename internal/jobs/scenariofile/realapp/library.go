@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/kafka/pushjar"
-	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
 // pythonVariable names the Python that has confluent-kafka, if that is not python3 in PATH.

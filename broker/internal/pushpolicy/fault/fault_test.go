@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/configpush"
-	"github.com/brokerlab/brokerlab/broker/configpush/fault"
+	"github.com/brokerlab/brokerlab/broker/internal/pushpolicy/fault"
 )
 
 func newConfiguredPolicy(t *testing.T, properties map[string]string) *fault.Policy {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/configpush"
-	"github.com/brokerlab/brokerlab/broker/configpush/advice"
+	"github.com/brokerlab/brokerlab/internal/observe/advice"
 )
 
 // parseEntries parses space-separated key=value pairs.

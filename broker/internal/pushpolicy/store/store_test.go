@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/configpush"
-	"github.com/brokerlab/brokerlab/broker/configpush/store"
+	"github.com/brokerlab/brokerlab/broker/internal/pushpolicy/store"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 

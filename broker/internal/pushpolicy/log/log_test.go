@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/configpush"
-	"github.com/brokerlab/brokerlab/broker/configpush/log"
+	"github.com/brokerlab/brokerlab/broker/internal/pushpolicy/log"
 )
 
 // samplePush returns a push with terminal control characters in its client ID and entries, and with one redacted

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/broker/configpush/store"
+	"github.com/brokerlab/brokerlab/broker/internal/pushpolicy/store"
 )
 
 // queryText returns the one value of a query.
