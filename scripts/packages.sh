@@ -3,13 +3,18 @@
 # that need root); scenarios, which are jobs and other-scenarios; or e2e (without the packages of make peers).
 set -euo pipefail
 
-# The packages directly below scenarios run labs or brokers, except two libraries. So does authorization, which starts Kafka.
-scenarios() { go list ./scenarios/... | grep -E '/scenarios/([^/]+|internal/authorization)$' | grep -vE '/(fleet|report)$'; }
+lab_jobs=(./internal/jobs/bench/connbench ./internal/jobs/acl/reproduce)
+
+# The packages directly below scenarios run labs or brokers, except two libraries. So do four packages of the jobs.
+scenarios() {
+	go list ./scenarios/... | grep -E '/scenarios/[^/]+$' | grep -vE '/(fleet|report)$'
+	go list "${lab_jobs[@]}" ./internal/jobs/{suites,acl/authorization}
+}
 
 # Every other package outside e2e is a unit, so that a new package cannot be left out.
 unit() { go list ./... | grep -vE '/e2e(/|$)' | grep -vxF "$(scenarios)"; }
 
-job_suites() { go list ./scenarios/{acl,limits,connbench,reproduce}; }
+job_suites() { go list ./scenarios/{acl,limits} "${lab_jobs[@]}"; }
 
 # matching PATTERN FILES prints those packages of its input in which one of the FILES, a glob, matches PATTERN.
 matching() {
@@ -22,7 +27,7 @@ matching() {
 case "$1" in
 unit) unit ;;
 race) # the package's code or tests start a goroutine or synchronize
-	{ unit; go list ./scenarios/{connbench,reproduce,stage}; } |
+	{ unit; go list "${lab_jobs[@]}" ./scenarios/stage; } |
 		matching '^\s*go [a-zA-Z(]|\.Go\(|AfterFunc|"sync(/atomic)?"|\bchan\b' '*.go'
 	;;
 root) unit | matching 'NeedRoot\(|Gete?uid\(|Privileges\(|[Nn]eeds root' '*_test.go' ;;

@@ -19,7 +19,7 @@ export BROKERLAB_LONG=1 BROKERLAB_SOAK=1
 unset BROKERLAB_CASES # it would replace the size of every test
 export BROKERLAB_SEED=${BROKERLAB_SEED:-$((seed % 1000000 + 1))} # names of labs contain it
 echo "generated cases: BROKERLAB_SEED=$BROKERLAB_SEED"
-go test -C scenarios/reproduce -count=1 -timeout 0 -v -run '^TestLongExplainTheLabAndKafkaAgree$' || status=1
+go test -C internal/jobs/acl/reproduce -count=1 -timeout 0 -v -run '^TestLongExplainTheLabAndKafkaAgree$' || status=1
 scripts/test-selected.sh -count=1 -timeout 0 -v -run '^TestLongNoWellFormedRequestPanics$/^proxy$' ./broker || status=1
 sampled=(
 	acl/NoChangeOfAccessPassesItsReview

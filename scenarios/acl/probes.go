@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/scenarios/internal/record"
+	"github.com/brokerlab/brokerlab/internal/kafka/record"
 )
 
 // noError is the error code of a successful response.

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/scenarios/internal/record"
+	"github.com/brokerlab/brokerlab/internal/kafka/record"
 )
 
 // cursor holds the partition that a client produces to or consumes from, and a consumer's position in it.

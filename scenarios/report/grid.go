@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
 )
 
 // Grid shows access decisions by principal, network and resource, with filters and the coverage of the ACLs. A page may

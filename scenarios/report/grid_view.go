@@ -11,7 +11,7 @@ import (
 	"unicode"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
 )
 
 const (

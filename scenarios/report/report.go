@@ -19,7 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
-	"github.com/brokerlab/brokerlab/scenarios/internal/failure"
+	"github.com/brokerlab/brokerlab/internal/spec/failure"
 )
 
 // Schema identifies the format of report.json. It changes when a field is removed or changes its meaning, but not when

@@ -9,7 +9,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/internal/lab/labclient"
-	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
+	"github.com/brokerlab/brokerlab/internal/spec/labfeed"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 

@@ -18,9 +18,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/sockdiag"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
+	"github.com/brokerlab/brokerlab/internal/spec/failure"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
-	"github.com/brokerlab/brokerlab/scenarios/internal/failure"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 

@@ -19,10 +19,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
+	"github.com/brokerlab/brokerlab/internal/jobs/suites"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
-	"github.com/brokerlab/brokerlab/scenarios/runner"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -69,7 +69,7 @@ func TestFailedSpecSavesEvidenceAndKeepsItsLab(t *testing.T) {
 	for _, name := range []string{stage.ReportVariable, stage.KeepVariable, stage.CaptureVariable} {
 		t.Setenv(name, "") // Run sets these; Setenv restores them after the test
 	}
-	r, err := runner.Run(runner.Options{Suites: []string{"broken"}, Folder: dir, Keep: true, Capture: true, Out: io.Discard})
+	r, err := suites.Run(suites.Options{Suites: []string{"broken"}, Folder: dir, Keep: true, Capture: true, Out: io.Discard})
 	RegisterTestingT(t) // Run replaced Gomega's fail handler
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(r.Specs).To(HaveLen(3))

@@ -131,7 +131,7 @@ func goroutineStacks() map[string]string {
 	}
 	stacks := map[string]string{}
 	for stack := range strings.SplitSeq(string(buf), "\n\n") {
-		if strings.Contains(stack, "/ginkgo/v2") || strings.Contains(stack, "scenarios/runner.") ||
+		if strings.Contains(stack, "/ginkgo/v2") || strings.Contains(stack, "internal/jobs/suites.") ||
 			strings.Contains(stack, "webui/labrun.") {
 			continue // these goroutines run or display the spec, so they are not leaks
 		}

@@ -3,7 +3,7 @@ package stage
 import (
 	. "github.com/onsi/ginkgo/v2"
 
-	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
+	"github.com/brokerlab/brokerlab/internal/spec/labfeed"
 )
 
 // announceLab shows the stage's lab on the web page of `brokerlab run --ui` until the spec ends. Call announceLab after

@@ -15,7 +15,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/rootless"
 	"github.com/brokerlab/brokerlab/internal/lab/templab"
-	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
+	"github.com/brokerlab/brokerlab/internal/spec/labfeed"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 

@@ -22,7 +22,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/templab"
-	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
+	"github.com/brokerlab/brokerlab/internal/spec/conntimeline"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"

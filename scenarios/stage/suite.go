@@ -16,8 +16,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/selfstart"
+	"github.com/brokerlab/brokerlab/internal/spec/failure"
 	"github.com/brokerlab/brokerlab/netlab"
-	"github.com/brokerlab/brokerlab/scenarios/internal/failure"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 

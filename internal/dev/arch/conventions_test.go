@@ -32,10 +32,8 @@ func TestSuitesHaveNoSuiteLevelNodes(t *testing.T) {
 		"ReportBeforeSuite", "ReportAfterSuite",
 	}
 	for _, f := range parseModule(t) {
-		// Two places may declare suite-level nodes: the runner, for the brokerlab binary, and stage.RunSuite, for go
-		// test.
-		isRunner := isUnder(f.dir, "scenarios/runner") || f.dir == "scenarios/stage"
-		if !isUnder(f.dir, "scenarios") || isRunner || f.isTest {
+		// stage.RunSuite declares suite-level nodes for go test, as internal/jobs/suites does for the brokerlab binary.
+		if !isUnder(f.dir, "scenarios") || f.dir == "scenarios/stage" || f.isTest {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {

@@ -9,10 +9,10 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/reproduce"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/lab/labclient"
-	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
-	"github.com/brokerlab/brokerlab/scenarios/reproduce"
+	"github.com/brokerlab/brokerlab/internal/spec/labfeed"
 )
 
 // changeConfigs carries out a config step.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
-	"github.com/brokerlab/brokerlab/scenarios/reproduce"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/reproduce"
 )
 
 // compareExpect compares the decisions under the file's key expect with its ACLs, as they are before the first step.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
-	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
+	"github.com/brokerlab/brokerlab/internal/spec/conntimeline"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
+	"github.com/brokerlab/brokerlab/internal/spec/labfeed"
 )
 
 func TestAGroupsLatencyIsThatOfTheLatestStepWithSamples(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
-	"github.com/brokerlab/brokerlab/internal/observe/conntimeline"
+	"github.com/brokerlab/brokerlab/internal/spec/conntimeline"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"

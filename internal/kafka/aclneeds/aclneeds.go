@@ -1,5 +1,5 @@
 // Package aclneeds is the table of the permissions that Apache Kafka checks for each request of a client. The ACL tools read it,
-// and scenarios/internal/authorization checks each row against Kafka and against brokerlab's broker.
+// and internal/jobs/acl/authorization checks each row against Kafka and against brokerlab's broker.
 //
 // It evaluates no ACLs. Package acl imports it, so operations and resource types are Kafka's codes, which convert to that
 // package's types.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/observe"
-	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
+	"github.com/brokerlab/brokerlab/internal/spec/labfeed"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
-	"github.com/brokerlab/brokerlab/internal/observe/labfeed"
+	"github.com/brokerlab/brokerlab/internal/spec/labfeed"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 

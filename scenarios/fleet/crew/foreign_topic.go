@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/scenarios/internal/record"
+	"github.com/brokerlab/brokerlab/internal/kafka/record"
 )
 
 // checkTopics returns an error if the topic or the reports topic seems to belong to another application.

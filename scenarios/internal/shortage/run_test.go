@@ -13,7 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
-	"github.com/brokerlab/brokerlab/scenarios/runner"
+	"github.com/brokerlab/brokerlab/internal/jobs/suites"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -50,7 +50,7 @@ var _ = Describe("On full CPUs", Label("full"), func() {
 func TestOnFullCPUsATimeoutIsInconclusiveAndAWrongAnswerFails(t *testing.T) {
 	testenv.Long(t, "it fills the CPUs for 14 seconds")
 	g := NewWithT(t)
-	r, err := runner.Run(runner.Options{Out: io.Discard})
+	r, err := suites.Run(suites.Options{Out: io.Discard})
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(r.Specs).To(ConsistOf(
 		And(HaveField("Outcome", outcome.Inconclusive), HaveField("Message", ContainSubstring("spinning"))),

@@ -5,10 +5,10 @@ import (
 	"io"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
 )
 
 // The limits of one part of a pull request comment. GitHub allows 65,536 characters in all.

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
 	"github.com/brokerlab/brokerlab/internal/kafka/aclneeds"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )

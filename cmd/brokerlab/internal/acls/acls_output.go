@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/acl/audit"
-	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 )
 

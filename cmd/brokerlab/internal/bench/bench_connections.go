@@ -15,7 +15,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 )
 
 // benchOptions holds the flags of brokerlab bench connections.

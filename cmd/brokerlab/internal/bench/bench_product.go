@@ -14,9 +14,9 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchlab"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/labcopy"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
 // loadProperties makes the broker of --properties, with its connection limits, the base of the brokers to start.

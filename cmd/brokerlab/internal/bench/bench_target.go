@@ -19,9 +19,9 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/software"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 

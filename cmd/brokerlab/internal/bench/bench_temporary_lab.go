@@ -9,7 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchlab"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 )
 
 // prepareLabs checks that temporary labs can start, and removes those that an earlier command left behind.

@@ -18,9 +18,9 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchlab"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/jvm"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/proc"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
 const yesHelp = "skip the confirmation for a broker that is not on loopback, cannot be guarded, or has too small a heap"

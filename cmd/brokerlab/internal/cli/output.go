@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 )
 
 // Format is the value of --format.

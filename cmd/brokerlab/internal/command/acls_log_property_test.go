@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/acl/audit"
-	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
 	"github.com/brokerlab/brokerlab/internal/kafka/aclneeds"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 )
 
 // proposedFix is what acls explain --log --format json says about a denial.

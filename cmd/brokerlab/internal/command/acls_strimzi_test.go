@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 )
 
 // noKafkaUsers returns a file with what kubectl prints for a cluster without KafkaUsers.

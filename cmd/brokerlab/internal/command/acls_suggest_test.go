@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 )
 
 const exampleACLs, exampleLog = "../../../../examples/acls/acls.txt", "../../../../examples/acls/kafka-authorizer.log"

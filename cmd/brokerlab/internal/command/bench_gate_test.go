@@ -13,7 +13,7 @@ import (
 )
 
 // savedBench ended at 38 connections, at max.ssl.connections=40.
-const savedBench = "../../../../scenarios/connbench/testdata/first-release.json"
+const savedBench = "../../../../internal/jobs/bench/connbench/testdata/first-release.json"
 
 func benchArgs(args ...string) []string {
 	return append([]string{"brokerlab", "bench", "connections"}, args...)

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/brokerlab/brokerlab"
-	"github.com/brokerlab/brokerlab/broker/aclfile"
 	embedded "github.com/brokerlab/brokerlab/cmd/brokerlab/internal/examples"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 )
 

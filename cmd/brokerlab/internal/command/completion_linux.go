@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/brokerlab/brokerlab/internal/jobs/suites"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
-	"github.com/brokerlab/brokerlab/scenarios/runner"
 )
 
 // argumentCompletion follows the usage line of c. With nil, the shell completes file names.
@@ -31,7 +31,7 @@ func argumentCompletion(c *cobra.Command) cobra.CompletionFunc {
 
 // suitesAndKIPs returns the names that select built-in specs. The KIPs are in upper case if the typed text starts so.
 func suitesAndKIPs(typed string) []string {
-	names := runner.Suites()
+	names := suites.Suites()
 	for _, label := range kip.Labels() {
 		if strings.HasPrefix(typed, "K") {
 			label = strings.ToUpper(label)

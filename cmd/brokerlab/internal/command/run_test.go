@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/scenarios/runner"
+	"github.com/brokerlab/brokerlab/internal/jobs/suites"
 )
 
 func TestRunListsItsSpecsWithoutRunningThem(t *testing.T) {
@@ -13,7 +13,7 @@ func TestRunListsItsSpecsWithoutRunningThem(t *testing.T) {
 	if got.code != 0 {
 		t.Fatalf("run --list = exit %d %s, want 0", got.code, got.errout)
 	}
-	var promises []runner.Promise
+	var promises []suites.Promise
 	if err := json.Unmarshal([]byte(got.out), &promises); err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestRunWithInvalidArgumentsExitsWithTwo(t *testing.T) {
 
 func TestRunListsTheSpecsThatItWouldSkipForATarget(t *testing.T) {
 	got := run(t, "brokerlab", "run", "--list", "--format", "json", "--target", "kafka", "listing", "limits", "acl")
-	var promises []runner.Promise
+	var promises []suites.Promise
 	if err := json.Unmarshal([]byte(got.out), &promises); err != nil {
 		t.Fatalf("run --list = exit %d %s: %v", got.code, got.errout, err)
 	}
@@ -96,7 +96,7 @@ func TestSpecsThatStartNoBrokerAreSkippedAgainstKafka(t *testing.T) {
 
 func TestTheDemoHasOneSpecOfEachFeature(t *testing.T) {
 	got := run(t, "brokerlab", "run", "--list", "--format", "json", "--label-filter", "demo")
-	var specs []runner.Promise
+	var specs []suites.Promise
 	if err := json.Unmarshal([]byte(got.out), &specs); err != nil {
 		t.Fatalf("run --list = exit %d %s: %v", got.code, got.errout, err)
 	}
@@ -110,10 +110,10 @@ func TestTheDemoHasOneSpecOfEachFeature(t *testing.T) {
 }
 
 func TestShardsTogetherCoverTheWholeRun(t *testing.T) {
-	list := func(args ...string) []runner.Promise {
+	list := func(args ...string) []suites.Promise {
 		t.Helper()
 		got := run(t, append([]string{"brokerlab", "run", "--list", "--format", "json"}, args...)...)
-		var promises []runner.Promise
+		var promises []suites.Promise
 		if err := json.Unmarshal([]byte(got.out), &promises); err != nil {
 			t.Fatalf("run --list %v = %q, %q: %v", args, got.out, got.errout, err)
 		}

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclcommand"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )

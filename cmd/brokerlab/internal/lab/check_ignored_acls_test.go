@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/reproduce"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
-	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )
 
 func TestCheckEndsWithTheWarningThatTheSourceIgnoresACLs(t *testing.T) {

@@ -16,10 +16,10 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/reproduce"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/scenarios/report"
-	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )
 
 // briefly is how many failures, and how many ACLs that were not exercised, a summary lists.

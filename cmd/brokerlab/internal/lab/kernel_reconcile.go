@@ -20,10 +20,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/observe/reconcile"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
 // reconcileOptions holds the flags of brokerlab kernel reconcile.

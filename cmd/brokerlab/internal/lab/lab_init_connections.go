@@ -10,8 +10,8 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/reproduce"
 	"github.com/brokerlab/brokerlab/internal/observe/snapshot"
-	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )
 
 // planReplay plans the scenario of --from-connections.

@@ -11,8 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/reproduce"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gatefile"
-	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 )
 
 // fromProperties writes the scenario of --properties alone.

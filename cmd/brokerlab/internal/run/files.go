@@ -20,18 +20,18 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/inputs"
+	"github.com/brokerlab/brokerlab/internal/jobs/suites"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/scenarios/report"
-	"github.com/brokerlab/brokerlab/scenarios/runner"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 // isFile reports whether arg names a scenario file or a directory rather than a suite. That is the case if it contains
 // a dot or a slash, or if it names a directory and no suite has the same name.
 func isFile(arg string) bool {
-	return strings.ContainsAny(arg, "./") || inputs.IsDirectory(arg) && !slices.Contains(runner.Suites(), arg)
+	return strings.ContainsAny(arg, "./") || inputs.IsDirectory(arg) && !slices.Contains(suites.Suites(), arg)
 }
 
 // runFiles runs scenario files, and returns an error that determines the exit status.
@@ -69,7 +69,7 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 		defer p.pause()
 		defer memory.Watch(ctx, memory.Clients)()
 		scenariofile.Register(scenarios, o.ui.page.Watch(p)) //nolint:contextcheck // each spec has its own context
-		return runner.Run(options)
+		return suites.Run(options)
 	})
 	if err != nil {
 		return err

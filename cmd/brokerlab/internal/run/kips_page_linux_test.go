@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/brokerlab/brokerlab/internal/jobs/suites"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
-	"github.com/brokerlab/brokerlab/scenarios/runner"
 )
 
 const moduleRoot = "../../../.."
@@ -25,7 +25,7 @@ type statementRow struct {
 
 func TestTheKIPsPageCitesExactlyTheSpecsOfEachKIP(t *testing.T) {
 	for _, label := range kip.Labels() {
-		labelled, err := runner.List(runner.Options{Suites: []string{label}})
+		labelled, err := suites.List(suites.Options{Suites: []string{label}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -35,7 +35,7 @@ func TestTheKIPsPageCitesExactlyTheSpecsOfEachKIP(t *testing.T) {
 		}
 		uncited := slices.Clone(labelled)
 		for _, fragment := range fragments {
-			lacksFragment := func(s runner.Promise) bool { return !strings.Contains(s.Name, fragment) }
+			lacksFragment := func(s suites.Promise) bool { return !strings.Contains(s.Name, fragment) }
 			specs := slices.DeleteFunc(slices.Clone(labelled), lacksFragment)
 			if len(specs) != 1 {
 				t.Errorf("%d specs of %s have %q in their name, want 1", len(specs), label, fragment)
@@ -44,7 +44,7 @@ func TestTheKIPsPageCitesExactlyTheSpecsOfEachKIP(t *testing.T) {
 			if strings.ContainsAny(fragment, `'"$!\`) {
 				t.Errorf("%s: %q cannot be pasted between a shell's quotes", label, fragment)
 			}
-			uncited = slices.DeleteFunc(uncited, func(s runner.Promise) bool { return s.Name == specs[0].Name })
+			uncited = slices.DeleteFunc(uncited, func(s suites.Promise) bool { return s.Name == specs[0].Name })
 		}
 		for _, spec := range uncited {
 			t.Errorf("%q has the label %s, but no row cites it", spec.Name, label)

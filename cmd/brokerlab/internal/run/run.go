@@ -21,6 +21,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/suites"
 	_ "github.com/brokerlab/brokerlab/scenarios/accounting" // registers its specs
 	_ "github.com/brokerlab/brokerlab/scenarios/acl"        // registers its specs
 	_ "github.com/brokerlab/brokerlab/scenarios/cluster"    // registers its specs
@@ -30,7 +31,6 @@ import (
 	_ "github.com/brokerlab/brokerlab/scenarios/listing"    // registers its specs
 	_ "github.com/brokerlab/brokerlab/scenarios/quotas"     // registers its specs
 	"github.com/brokerlab/brokerlab/scenarios/report"
-	"github.com/brokerlab/brokerlab/scenarios/runner"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -128,7 +128,7 @@ missing or needs root. For files: 0 all passed; 1 one failed; 2 one is invalid o
   sudo brokerlab run kip-1015
   sudo brokerlab run listing --scale 0.1 --ui
   sudo brokerlab run --shard 1/4 --report report --pcap`,
-		RunE: func(c *cobra.Command, suites []string) error {
+		RunE: func(c *cobra.Command, names []string) error {
 			if o.ui.serve {
 				return o.ui.servePage(c.Context(), env)
 			}
@@ -146,13 +146,13 @@ missing or needs root. For files: 0 all passed; 1 one failed; 2 one is invalid o
 			}
 			cli.WarnOfHTMLReportDir(env.Stderr, o.reportDir)
 			o.reportDir = outfile.Joinable(o.reportDir)
-			if slices.ContainsFunc(suites, isFile) {
-				return cli.DefaultStatus(cli.StatusNotRun, o.runFiles(c.Context(), env, suites, c.Flags()))
+			if slices.ContainsFunc(names, isFile) {
+				return cli.DefaultStatus(cli.StatusNotRun, o.runFiles(c.Context(), env, names, c.Flags()))
 			}
 			if problem := o.fileOnlyFlag(); problem != "" {
 				return cli.Usage(problem + ", such as storm.yaml")
 			}
-			return cli.DefaultStatus(cli.StatusNotRun, runSuites(c.Context(), env, suites, &o))
+			return cli.DefaultStatus(cli.StatusNotRun, runSuites(c.Context(), env, names, &o))
 		},
 	}
 	f := c.Flags()
@@ -183,9 +183,9 @@ missing or needs root. For files: 0 all passed; 1 one failed; 2 one is invalid o
 }
 
 // runnerOptions validates the flags and converts them to the runner's options.
-func (o *runOptions) runnerOptions(ctx context.Context, suites []string, out io.Writer) (runner.Options, error) {
-	options := runner.Options{
-		Suites: suites, Focus: o.focus, LabelFilter: o.filter, Seed: o.seed, Scale: o.scale, Repeat: o.repeat,
+func (o *runOptions) runnerOptions(ctx context.Context, names []string, out io.Writer) (suites.Options, error) {
+	options := suites.Options{
+		Suites: names, Focus: o.focus, LabelFilter: o.filter, Seed: o.seed, Scale: o.scale, Repeat: o.repeat,
 		Folder: o.reportDir, Keep: o.keep, Capture: o.pcap, Out: out, Live: cli.IsTerminal(out),
 		Workers: o.workers, WorkersConfig: o.workersConfig, Interrupted: ctx.Done(),
 	}
@@ -204,7 +204,7 @@ func (o *runOptions) runnerOptions(ctx context.Context, suites []string, out io.
 		return options, fmt.Errorf("--target: %w", err)
 	}
 	if o.shard != "" {
-		options.Shard, err = runner.ParseShard(o.shard)
+		options.Shard, err = suites.ParseShard(o.shard)
 	}
 	return options, err
 }
@@ -227,8 +227,8 @@ func (o *runOptions) check(ctx context.Context, target stage.Product) error {
 
 // runSuites runs the selected specs of the built-in suites, or only lists the specs with --list. It prints the summary
 // and the failures, writes the report, and returns an error that determines the exit status.
-func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions) error {
-	options, err := o.runnerOptions(ctx, suites, env.Stdout)
+func runSuites(ctx context.Context, env cli.Env, names []string, o *runOptions) error {
+	options, err := o.runnerOptions(ctx, names, env.Stdout)
 	if err != nil {
 		return err
 	}
@@ -237,7 +237,7 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 		return fmt.Errorf("--implements: %w", err)
 	}
 	_, release := interrupt.Postpone() // Ginkgo would swallow a signal while it lists the specs
-	specs, err := runner.List(options)
+	specs, err := suites.List(options)
 	release()
 	if err != nil {
 		return err
@@ -251,11 +251,11 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	if len(specs) == 0 {
 		return fmt.Errorf("no spec matches the label filter %q", o.filter)
 	}
-	err = errors.Join(o.check(ctx, options.Target), checkKIPs(options.Target, slices.Concat(suites, []string{o.focus}, labelsOf(o.filter))))
+	err = errors.Join(o.check(ctx, options.Target), checkKIPs(options.Target, slices.Concat(names, []string{o.focus}, labelsOf(o.filter))))
 	if err != nil {
 		return err
 	}
-	r, err := o.execute(ctx, env, func() (*report.Report, error) { return runner.Run(options) })
+	r, err := o.execute(ctx, env, func() (*report.Report, error) { return suites.Run(options) })
 	if err != nil {
 		return err
 	}
@@ -334,7 +334,7 @@ func runCommand() string {
 
 // printSpecs prints a row for each spec, and wraps long names. Specs that would be skipped come last, grouped under the
 // reason.
-func printSpecs(w io.Writer, specs []runner.Promise) error {
+func printSpecs(w io.Writer, specs []suites.Promise) error {
 	suiteWidth := 0
 	for _, spec := range specs {
 		suiteWidth = max(suiteWidth, textfmt.Width(spec.Suite)+columnGap)

@@ -17,7 +17,6 @@ import (
 	"github.com/brokerlab/brokerlab/kernelcount"
 	"github.com/brokerlab/brokerlab/scenarios/labtest"
 	"github.com/brokerlab/brokerlab/scenarios/report"
-	"github.com/brokerlab/brokerlab/scenarios/runner"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -50,7 +49,7 @@ func _(ctx context.Context, s *stage.Stage) {
 	use(s.Connections, s.AllConnections, s.Kernel)
 	gomega.Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 	s.NeedKernel(ctx)
-	use(report.Attach, stage.AllowLeaks(), stage.NoTarget, stage.Needs(stage.Listing), runner.Run)
+	use(report.Attach, stage.AllowLeaks(), stage.NoTarget, stage.Needs(stage.Listing))
 }
 
 // docs/config-push.md, "Push from a franz-go client"

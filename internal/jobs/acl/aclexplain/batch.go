@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 )
 
 // Limits of a batch.

@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
 )
 
 // losses finds what a client loses. It evaluates the addresses that the changes treat alike only once.

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/acltraffic"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
 )
 
 // What happens to a request that a log shows as allowed.

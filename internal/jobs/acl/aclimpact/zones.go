@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/brokerlab/brokerlab/broker/acl/audit"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
 )
 
 // unnamedZone stands for the zones that no ACL names.

@@ -14,9 +14,9 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/acl/audit"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclcommand"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclimpact"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
 )
 
 // Comparison is two setups, and what comparing them has found.

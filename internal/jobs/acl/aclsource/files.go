@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/pathrefs"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 )
 
 // document holds the parts of Terraform's JSON plan that a review needs.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/broker/aclfile"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 )
 
 // readValues reads the values of one instance with the reader of states. It returns no ACL for a resource that has

@@ -15,9 +15,9 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
-	"github.com/brokerlab/brokerlab/broker/aclfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
 // DefaultTolerance is how many percent worse than the baseline a figure may be, unless [Options.Tolerances] say otherwise.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
 // Options holds the command-line flags, unparsed.

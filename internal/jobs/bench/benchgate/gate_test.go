@@ -12,7 +12,7 @@ import (
 	"github.com/onsi/ginkgo/v2/reporters"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -23,7 +23,7 @@ const (
 )
 
 // firstRelease has no totals: TLS, steps of 10 and 100, ended at 38 connections by max.ssl.connections=40.
-const firstRelease = "../../../../scenarios/connbench/testdata/first-release.json"
+const firstRelease = "../../../../internal/jobs/bench/connbench/testdata/first-release.json"
 
 type change = func(*connbench.Result)
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
 const idleClients = "the benchmark's clients are idle: use --behaviour metadata or produce"

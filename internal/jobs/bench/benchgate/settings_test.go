@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 )
 
 func TestABaselineIsComparableUnlessItsHeapOrLoadIsKnownToDiffer(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
 // This file says which figures a shortage of CPU time can have made worse. Such a figure still bounds the true value,

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 )
 
 const quota = "the cgroup's CPU quota ran out"

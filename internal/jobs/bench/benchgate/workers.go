@@ -1,8 +1,8 @@
 package benchgate
 
 import (
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
-	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
 // workerFailed reports whether a client process ended the run.

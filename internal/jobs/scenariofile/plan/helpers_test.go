@@ -3,10 +3,10 @@ package plan
 import (
 	"testing"
 
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/reproduce"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
 	"github.com/brokerlab/brokerlab/netlab/topology"
-	"github.com/brokerlab/brokerlab/scenarios/reproduce"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
