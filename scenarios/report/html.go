@@ -27,16 +27,15 @@ func (r *Report) HTML() ([]byte, error) {
 	if r.Page != nil {
 		return r.Page.HTML()
 	}
-	return renderPage("report.gohtml", r.overview(), "")
+	return renderPage("report.gohtml", r.overview(), Part{})
 }
 
-// renderPage executes the template with this name. script is the only script that the page's content security policy
-// allows.
-func renderPage(name string, data any, script template.JS) ([]byte, error) {
+// renderPage executes the template with this name, which may use the part.
+func renderPage(name string, data any, part Part) ([]byte, error) {
 	t, err := template.New(name).Funcs(template.FuncMap{
 		"style":      Style,
-		"script":     func() template.JS { return script },
-		"scriptHash": func() string { return scriptHash(script) },
+		"script":     func() template.JS { return part.Script },
+		"scriptHash": func() string { return scriptHash(part.Script) },
 		"timeline":   Timeline.Chart,
 		"barWidth":   barWidth,
 		"plot":       plotChart,
@@ -45,7 +44,10 @@ func renderPage(name string, data any, script template.JS) ([]byte, error) {
 		"value":      formatFigure,
 		"seconds":    formatSeconds,
 		"time":       func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
-	}).Funcs(gridFuncs()).ParseFS(templates, name, "parts.gohtml", "grid.gohtml")
+	}).Funcs(part.Funcs).ParseFS(templates, name, "parts.gohtml")
+	if err == nil {
+		_, err = t.Parse(part.Template)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("parse the page: %w", err)
 	}

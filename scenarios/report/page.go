@@ -2,7 +2,6 @@ package report
 
 import (
 	"html/template"
-	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
@@ -51,7 +50,15 @@ type Section struct {
 	Latencies []Latency
 	Tables    []Table
 	Chart     *Timeline // shown before the other charts, in full width; may be nil
-	Grid      *Grid     // shown after Text; may be nil
+	Part      *Part     // shown after Text; may be nil
+}
+
+// Part is a part of a [Section] that another package draws. A page may have at most one.
+type Part struct {
+	Template string // defines the template "part", which gets Data
+	Funcs    template.FuncMap
+	Data     any
+	Script   template.JS // the only script that the page's content security policy allows
 }
 
 // Headline is a key figure, shown in large type at the top of its section.
@@ -85,9 +92,11 @@ type Line struct {
 
 // HTML renders the page.
 func (p *Page) HTML() ([]byte, error) {
-	var script template.JS
-	if slices.ContainsFunc(p.Sections, func(s Section) bool { return s.Grid != nil }) {
-		script = gridScript
+	var part Part
+	for _, s := range p.Sections {
+		if s.Part != nil {
+			part = *s.Part
+		}
 	}
-	return renderPage("page.gohtml", p, script)
+	return renderPage("page.gohtml", p, part)
 }

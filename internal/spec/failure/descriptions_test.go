@@ -15,7 +15,7 @@ func TestEveryAssertionOfTheSuitesNamesItsValue(t *testing.T) {
 		"accounting", "acl", "cluster", "configpush", "hostile", "limits", "listing", "quotas", "stage", "internal/suitekit",
 	} {
 		t.Run(dir, func(t *testing.T) {
-			paths, err := filepath.Glob(filepath.Join("..", "..", dir, "*.go"))
+			paths, err := filepath.Glob(filepath.Join("..", "..", "..", "scenarios", dir, "*.go"))
 			if err != nil || len(paths) == 0 {
 				t.Fatalf("no files in %s: %v", dir, err)
 			}

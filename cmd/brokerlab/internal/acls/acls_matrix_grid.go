@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclgrid"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
-	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // The results of a matrix, in the order of its legend.
@@ -44,11 +44,11 @@ func newMatrixGrid(p *audit.Policy, before44 bool) *matrixGrid {
 	return m
 }
 
-func (m *matrixGrid) grid(sheets []audit.Sheet, want audit.Want) *report.Grid {
+func (m *matrixGrid) grid(sheets []audit.Sheet, want audit.Want) *aclgrid.Grid {
 	slices.SortStableFunc(sheets, func(a, b audit.Sheet) int { return m.rank(a.Principal) - m.rank(b.Principal) })
-	g := &report.Grid{
+	g := &aclgrid.Grid{
 		Sheets: sheets, Covered: "ACLs that decide a cell", Uncovered: "ACLs that decide no cell",
-		Results: []report.GridResult{
+		Results: []aclgrid.Result{
 			cellAllowed:   {Label: "allowed", Symbol: "✓", Colour: "green"},
 			cellDenied:    {Label: "denied by an ACL", Symbol: "✗", Colour: "slate"},
 			cellUnmatched: {Label: "denied (no ACL matches)", Symbol: "–", Colour: "grey"},
@@ -58,7 +58,7 @@ func (m *matrixGrid) grid(sheets []audit.Sheet, want audit.Want) *report.Grid {
 			`"anybody else" that can apply. Type a whole name to see all that applies to it.`,
 	}
 	for _, s := range sheets {
-		rows := make([][]report.GridCell, len(s.Resources))
+		rows := make([][]aclgrid.Cell, len(s.Resources))
 		for i, r := range s.Resources {
 			for _, n := range s.Networks {
 				rows[i] = append(rows[i], m.cell(s.Principal, r, n.Client))
@@ -68,7 +68,7 @@ func (m *matrixGrid) grid(sheets []audit.Sheet, want audit.Want) *report.Grid {
 	}
 	for i, b := range m.policy.Rules {
 		if m.numbers[b] == i+1 && selects(want, b) {
-			g.ACLs = append(g.ACLs, report.GridACL{Number: i + 1, Text: aclsource.Text(b.AsStored()), Gap: m.gap(b)})
+			g.ACLs = append(g.ACLs, aclgrid.ACL{Number: i + 1, Text: aclsource.Text(b.AsStored()), Gap: m.gap(b)})
 		}
 	}
 	return g
@@ -88,8 +88,8 @@ func selects(want audit.Want, b acl.Binding) bool {
 		(want.Name == "" || b.Type == want.Type && b.Covers(want.Name))
 }
 
-func (m *matrixGrid) cell(who string, r audit.Resource, client netip.Addr) report.GridCell {
-	var c report.GridCell
+func (m *matrixGrid) cell(who string, r audit.Resource, client netip.Addr) aclgrid.Cell {
+	var c aclgrid.Cell
 	var earlier []acl.Operation
 	differs := false
 	for _, op := range acl.CheckedOperations(r.Type) {
@@ -112,8 +112,8 @@ func (m *matrixGrid) cell(who string, r audit.Resource, client netip.Addr) repor
 	return c
 }
 
-func (m *matrixGrid) decision(q acl.Query) report.GridDecision {
-	reason, d := report.ExplainDecision(m.authorizer, m.numbers, q)
+func (m *matrixGrid) decision(q acl.Query) aclgrid.Decision {
+	reason, d := aclgrid.ExplainDecision(m.authorizer, m.numbers, q)
 	for _, number := range d.ACLs {
 		m.deciding[number] = true
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclgrid"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
 	"github.com/brokerlab/brokerlab/internal/kafka/aclneeds"
@@ -48,7 +49,7 @@ func matrixPage(s *aclsource.Setup, o audit.MatrixOptions) (html []byte, depends
 	if supers := slices.Sorted(maps.Keys(s.SuperUsers)); len(supers) > 0 {
 		notes = append(notes, "Super users may do everything from every address: "+textfmt.Printable(strings.Join(supers, "; "))+".")
 	}
-	page.Sections = append(page.Sections, report.Section{Name: "Permissions", Text: help, Grid: grid}, report.Section{Name: "Notes", Text: notes})
+	page.Sections = append(page.Sections, report.Section{Name: "Permissions", Text: help, Part: grid.Part()}, report.Section{Name: "Notes", Text: notes})
 	if m.differing > 0 {
 		page.Header = &report.Header{Tone: outcome.Inconclusive, Text: textfmt.Plural(m.differing, "cell") + " may differ. " + aclsource.ErrVersion.Error()}
 	}
@@ -69,7 +70,7 @@ func selectionText(want audit.Want) string {
 }
 
 // matrixHeader counts the ACLs without effect. A matrix tests no expectation, so it neither passes nor fails.
-func matrixHeader(acls []report.GridACL) *report.Header {
+func matrixHeader(acls []aclgrid.ACL) *report.Header {
 	idle := 0
 	for _, one := range acls {
 		if one.Gap != "" {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclgrid"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
-	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // The kinds of result in the grid, in the order of its legend.
@@ -30,7 +30,7 @@ type gridRow struct {
 }
 
 // buildGrid builds the report's grid, with each result in the cell of its principal, resource and network.
-func (r *Run) buildGrid(p *policy) (*report.Grid, error) {
+func (r *Run) buildGrid(p *policy) (*aclgrid.Grid, error) {
 	rows := map[string][]audit.Resource{}
 	results := map[gridRow][]*Result{}
 	for i := range r.Results {
@@ -43,9 +43,9 @@ func (r *Run) buildGrid(p *policy) (*report.Grid, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &report.Grid{
+	g := &aclgrid.Grid{
 		Sheets: sheets, ACLs: r.gridACLs(p), Covered: "ACLs exercised", Uncovered: "ACLs not exercised",
-		Results: []report.GridResult{
+		Results: []aclgrid.Result{
 			cellMismatch:  {Label: "not as expected", Symbol: "✗", Colour: "red", First: true},
 			cellFailed:    {Label: "inconclusive", Symbol: "!", Colour: "amber", First: true},
 			cellUnproven:  {Label: "not checked", Symbol: "?", Colour: "amber"},
@@ -59,7 +59,7 @@ func (r *Run) buildGrid(p *policy) (*report.Grid, error) {
 	distinct := distinctCells{}
 	for i := range sheets {
 		s := &sheets[i]
-		cells := make([][]report.GridCell, len(s.Resources))
+		cells := make([][]aclgrid.Cell, len(s.Resources))
 		for k, resource := range s.Resources {
 			byNetwork := make([][]*Result, len(s.Networks))
 			for _, result := range results[gridRow{s.Principal, resource}] {
@@ -76,10 +76,10 @@ func (r *Run) buildGrid(p *policy) (*report.Grid, error) {
 }
 
 // distinctCells holds each cell of a grid once, by a hash of its content. Most cells of a large grid are the same few denials.
-type distinctCells map[[sha256.Size]byte]report.GridCell
+type distinctCells map[[sha256.Size]byte]aclgrid.Cell
 
 // share returns the first cell that has the content of c.
-func (d distinctCells) share(c report.GridCell) report.GridCell {
+func (d distinctCells) share(c aclgrid.Cell) aclgrid.Cell {
 	key := sha256.Sum256(fmt.Appendf(nil, "%#v", c))
 	if _, isKnown := d[key]; !isKnown {
 		c.Decisions = slices.Clone(c.Decisions) // without the spare room of append
@@ -89,14 +89,14 @@ func (d distinctCells) share(c report.GridCell) report.GridCell {
 }
 
 // gridACLs lists the ACLs for the grid, with the reason for each one that was not exercised.
-func (r *Run) gridACLs(p *policy) []report.GridACL {
-	acls := make([]report.GridACL, 0, len(p.acls))
+func (r *Run) gridACLs(p *policy) []aclgrid.ACL {
+	acls := make([]aclgrid.ACL, 0, len(p.acls))
 	for i := range p.acls {
-		acls = append(acls, report.GridACL{Number: i + 1, Text: p.entries[i].Text()})
+		acls = append(acls, aclgrid.ACL{Number: i + 1, Text: p.entries[i].Text()})
 	}
 	for _, g := range r.Coverage.NotExercised {
 		if g.Number == 0 {
-			acls = append(acls, report.GridACL{Text: "omitted: " + g.Text(), Gap: g.Why()})
+			acls = append(acls, aclgrid.ACL{Text: "omitted: " + g.Text(), Gap: g.Why()})
 		} else {
 			acls[g.Number-1].Gap = g.Why()
 		}
@@ -106,9 +106,9 @@ func (r *Run) gridACLs(p *policy) []report.GridACL {
 
 // gridCell builds a cell from its results, and marks the operations without a result as not checked. The cell's note
 // names the client addresses, or counts them if there are more than two.
-func gridCell(t acl.ResourceType, results []*Result) report.GridCell {
+func gridCell(t acl.ResourceType, results []*Result) aclgrid.Cell {
 	const maxListed = 2
-	var c report.GridCell
+	var c aclgrid.Cell
 	var addresses []string
 	for _, result := range results {
 		c.Decisions = append(c.Decisions, result.gridDecision())
@@ -118,7 +118,7 @@ func gridCell(t acl.ResourceType, results []*Result) report.GridCell {
 	}
 	for _, op := range acl.CheckedOperations(t) {
 		if !slices.ContainsFunc(results, func(result *Result) bool { return result.query.Operation == op }) {
-			c.Decisions = append(c.Decisions, report.GridDecision{
+			c.Decisions = append(c.Decisions, aclgrid.Decision{
 				Operation: op, Result: cellUnchecked, Why: "the lab file expects no decision",
 			})
 		}
@@ -133,10 +133,10 @@ func gridCell(t acl.ResourceType, results []*Result) report.GridCell {
 }
 
 // gridDecision returns the result as a decision in a grid cell, with its explanation.
-func (r *Result) gridDecision() report.GridDecision {
-	d := report.GridDecision{Operation: r.query.Operation, Why: "the broker has no authorizer"}
+func (r *Result) gridDecision() aclgrid.Decision {
+	d := aclgrid.Decision{Operation: r.query.Operation, Why: "the broker has no authorizer"}
 	if r.policy.authorizer != nil {
-		_, d = report.ExplainDecision(r.policy.authorizer, r.policy.number, r.query)
+		_, d = aclgrid.ExplainDecision(r.policy.authorizer, r.policy.number, r.query)
 	}
 	switch {
 	case r.Outcome == outcome.Failed:

@@ -35,8 +35,9 @@ func (r *Run) buildPage(rep *report.Report) *report.Page {
 	}
 	decisions := report.Section{Name: "Decisions", Text: []string{"Only the operations that a cell names were checked, each from one or more " +
 		"of its addresses. The deciding ACLs are the lab file's: a response does not name one."}}
-	var err error
-	if decisions.Grid, err = r.buildGrid(r.Results[0].policy); err != nil {
+	if grid, err := r.buildGrid(r.Results[0].policy); err == nil {
+		decisions.Part = grid.Part()
+	} else {
 		decisions.Text = []string{
 			fmt.Sprintf("There is no grid (%v). %s has every decision and the coverage.", err, report.JSONFile),
 		}

@@ -10,17 +10,18 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/dev/browsertest"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclgrid"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 func TestEveryResultIsInOneCellAndNothingElseLooksChecked(t *testing.T) {
 	_, book := planAndOpen(t, productionProperties, companyACLs(500)...)
 	r := &Run{Results: passingResults(book)}
-	g := r.Report("check").Page.Sections[0].Grid
+	g := r.Report("check").Page.Sections[0].Part.Data.(*aclgrid.Grid)
 	checked := 0
 	for _, rows := range g.Cells {
 		for _, c := range slices.Concat(rows...) {
-			checked += len(slices.DeleteFunc(slices.Clone(c.Decisions), func(d report.GridDecision) bool { return d.Result == cellUnchecked }))
+			checked += len(slices.DeleteFunc(slices.Clone(c.Decisions), func(d aclgrid.Decision) bool { return d.Result == cellUnchecked }))
 		}
 	}
 	if checked != len(r.Results) {

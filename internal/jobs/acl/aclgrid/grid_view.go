@@ -1,4 +1,4 @@
-package report
+package aclgrid
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
+	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 const (
@@ -31,7 +32,7 @@ type gridView struct {
 	Decisions  [][]any // each distinct decision: operation, result, text, why and ACLs
 	Total      int     // number of cells
 	OpenCells  int
-	Gaps, Rest []GridACL
+	Gaps, Rest []ACL
 	OpenGaps   bool
 
 	decisionIndexes map[string]int // index in Decisions, by a key made of the decision's fields
@@ -74,7 +75,7 @@ type cellView struct {
 type lineView struct{ Colour, Text string }
 
 // newGridView groups the grid's sheets by principal, and splits its ACLs into the uncovered (Gaps) and the covered
-// (Rest). It applies [Clean] to the names and texts that may come from clients.
+// (Rest). It applies [report.Clean] to the names and texts that may come from clients.
 func newGridView(g *Grid) *gridView {
 	v := &gridView{
 		Grid: g, OpenCells: maxOpenCells, decisionIndexes: map[string]int{}, operations: map[acl.Operation]bool{},
@@ -83,7 +84,7 @@ func newGridView(g *Grid) *gridView {
 		principal := g.Sheets[i].Principal
 		if i == 0 || principal != g.Sheets[i-1].Principal {
 			p := &principalView{
-				Name:   Clean(principal),
+				Name:   report.Clean(principal),
 				Label:  gridName(principal),
 				Others: principal == g.Others,
 				counts: make([]int, len(g.Results)),
@@ -99,7 +100,7 @@ func newGridView(g *Grid) *gridView {
 	v.Operations = slices.Sorted(maps.Keys(v.operations))
 	v.summarize()
 	for _, gridACL := range g.ACLs {
-		gridACL.Text, gridACL.Gap = Clean(gridACL.Text), Clean(gridACL.Gap)
+		gridACL.Text, gridACL.Gap = report.Clean(gridACL.Text), report.Clean(gridACL.Gap)
 		if gridACL.Gap != "" {
 			v.Gaps = append(v.Gaps, gridACL)
 		} else {
@@ -111,7 +112,7 @@ func newGridView(g *Grid) *gridView {
 }
 
 // summarize builds each principal's summary of results, without the default result. A principal is urgent if it has a
-// result with [GridResult.First]. Urgent principals move to the top and start expanded. The others start expanded too
+// result with [Result.First]. Urgent principals move to the top and start expanded. The others start expanded too
 // if the grid is small or has one principal. No more principals are expanded once maxOpenCells cells are showing.
 func (v *gridView) summarize() {
 	var urgentPrincipals, otherPrincipals []*principalView
@@ -141,25 +142,25 @@ func (v *gridView) summarize() {
 
 // addSheet adds the table of one sheet to a principal's view, and counts the sheet's cells and results. cells is
 // indexed by resource and network.
-func (v *gridView) addSheet(p *principalView, s *audit.Sheet, cells [][]GridCell) {
+func (v *gridView) addSheet(p *principalView, s *audit.Sheet, cells [][]Cell) {
 	sheet := sheetView{
 		Wide: len(s.Networks) > maxColumns, Long: len(s.Resources) > longSheetRows, Columns: columns(s.Networks),
 	}
 	for i, resource := range s.Resources {
 		row := rowView{
 			Type:   resource.Type,
-			Name:   Clean(resource.Name),
+			Name:   report.Clean(resource.Name),
 			Label:  gridName(resource.Name),
 			Prefix: resource.Others != "",
 		}
 		if row.Prefix {
 			prefix := strings.TrimSuffix(resource.Others, acl.AnyName)
-			row.Name, row.Label = Clean(prefix), gridName(prefix)+acl.AnyName
+			row.Name, row.Label = report.Clean(prefix), gridName(prefix)+acl.AnyName
 		}
 		for k, cell := range cells[i] {
 			column := sheet.Columns[k]
 			row.Cells = append(row.Cells, cellView{
-				Network: strings.TrimSpace(column.Label + " " + column.Except), Note: Clean(cell.Note),
+				Network: strings.TrimSpace(column.Label + " " + column.Except), Note: report.Clean(cell.Note),
 				Decisions: v.intern(cell.Decisions), Lines: v.lines(cell.Decisions),
 			})
 			for _, d := range cell.Decisions {
@@ -175,7 +176,7 @@ func (v *gridView) addSheet(p *principalView, s *audit.Sheet, cells [][]GridCell
 
 // intern returns the indexes of the decisions in v.Decisions, separated by spaces, for grid.js to read. It first
 // appends the decisions that are not in v.Decisions yet, and records their operations.
-func (v *gridView) intern(decisions []GridDecision) string {
+func (v *gridView) intern(decisions []Decision) string {
 	indexes := make([]string, len(decisions))
 	for i, d := range decisions {
 		key := fmt.Sprint(int(d.Operation), d.Result, d.ACLs, len(d.Text), d.Text, d.Why)
@@ -186,7 +187,7 @@ func (v *gridView) intern(decisions []GridDecision) string {
 			v.operations[d.Operation] = true
 			aclNumbers := append([]int{}, d.ACLs...) // never nil, so that the JSON has an array
 			v.Decisions = append(v.Decisions, []any{
-				d.Operation.String(), d.Result, v.text(d), Clean(d.Why), aclNumbers,
+				d.Operation.String(), d.Result, v.text(d), report.Clean(d.Why), aclNumbers,
 			})
 		}
 		indexes[i] = strconv.Itoa(index)
@@ -196,26 +197,26 @@ func (v *gridView) intern(decisions []GridDecision) string {
 
 // text returns the symbol of a decision's result, followed by the decision's text, or by the result's label if the
 // decision has no text.
-func (v *gridView) text(d GridDecision) string {
+func (v *gridView) text(d Decision) string {
 	r := v.Results[d.Result]
 	return r.Symbol + " " + cmp.Or(d.Text, r.Label)
 }
 
 // lines returns the text lines of a cell. Decisions share a line if they have the same result and text, and either all
 // or none of them were decided by ACLs. The default result gets no line, unless the cell has no other result.
-func (v *gridView) lines(decisions []GridDecision) []lineView {
+func (v *gridView) lines(decisions []Decision) []lineView {
 	defaultResult := len(v.Results) - 1
-	remaining := slices.DeleteFunc(slices.Clone(decisions), func(d GridDecision) bool {
+	remaining := slices.DeleteFunc(slices.Clone(decisions), func(d Decision) bool {
 		return d.Result == defaultResult
 	})
 	if len(remaining) == 0 {
-		return []lineView{{v.Results[defaultResult].Colour, v.text(GridDecision{Result: defaultResult})}}
+		return []lineView{{v.Results[defaultResult].Colour, v.text(Decision{Result: defaultResult})}}
 	}
-	compareLines := func(a, b GridDecision) int {
+	compareLines := func(a, b Decision) int {
 		withACLsFirst := min(len(b.ACLs), 1) - min(len(a.ACLs), 1)
 		return cmp.Or(a.Result-b.Result, cmp.Compare(a.Text, b.Text), withACLsFirst)
 	}
-	slices.SortStableFunc(remaining, func(a, b GridDecision) int {
+	slices.SortStableFunc(remaining, func(a, b Decision) int {
 		return cmp.Or(compareLines(a, b), cmp.Compare(a.Operation, b.Operation))
 	})
 	var lines []lineView
@@ -236,7 +237,7 @@ func (v *gridView) lines(decisions []GridDecision) []lineView {
 // describeDecisions lists the operations and the deciding ACLs of some of a cell's decisions. cellTotal is the number
 // of all decisions in the cell. If decisions holds all of those, and they have more than maxNamed operations, the text
 // says "all operations" instead of naming each.
-func describeDecisions(decisions []GridDecision, cellTotal int) string {
+func describeDecisions(decisions []Decision, cellTotal int) string {
 	var operations, acls []string
 	for _, d := range decisions {
 		if name := d.Operation.String(); !slices.Contains(operations, name) {
@@ -295,7 +296,7 @@ func columns(networks []audit.Network) []columnView {
 func networkLabel(n audit.Network, networkCount int) string {
 	switch {
 	case n.Exact:
-		return Clean(n.Client.String())
+		return report.Clean(n.Client.String())
 	case n.Prefix.IsValid():
 		return n.Prefix.String()
 	case networkCount == 1:

@@ -1,23 +1,26 @@
-package report
+// Package aclgrid draws access decisions by principal, network and resource, as a part of an HTML report. `acls matrix`
+// fills the grid from the authorizer, and `check` from what a broker answered.
+package aclgrid
 
 import (
-	_ "embed" // for grid.js
+	_ "embed" // for go:embed
 	"html/template"
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
+	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
 // Grid shows access decisions by principal, network and resource, with filters and the coverage of the ACLs. A page may
 // have at most one.
 type Grid struct {
 	Sheets []audit.Sheet
-	Cells  [][][]GridCell // indexed by sheet, resource and network
+	Cells  [][][]Cell // indexed by sheet, resource and network
 
 	// Results lists the kinds of decision, for the legend. The last entry is the default result: to keep cells short, a
 	// cell shows it only if all of the cell's decisions have that result.
-	Results []GridResult
+	Results []Result
 	// Others is the name of a placeholder principal, whose rows apply to every principal without a row of its own for
 	// that resource. It is empty if the grid has no such principal.
 	Others string
@@ -25,27 +28,27 @@ type Grid struct {
 	// applies to the hidden rows.
 	FilterNote string
 
-	ACLs      []GridACL
+	ACLs      []ACL
 	Covered   string // heading of the list of ACLs without a Gap
 	Uncovered string // heading of the list of ACLs with a Gap
 }
 
-// GridResult is a kind of decision in a [Grid].
-type GridResult struct {
+// Result is a kind of decision in a [Grid].
+type Result struct {
 	Label  string
 	Symbol string
 	Colour string // green (allowed), slate or blue (denied), red (a failure), amber or grey
 	First  bool   // list the principals with this result first
 }
 
-// GridCell holds the decisions for one principal, network and resource.
-type GridCell struct {
-	Decisions []GridDecision
+// Cell holds the decisions for one principal, network and resource.
+type Cell struct {
+	Decisions []Decision
 	Note      string
 }
 
-// GridDecision is the decision on one operation.
-type GridDecision struct {
+// Decision is the decision on one operation.
+type Decision struct {
 	Operation acl.Operation
 	Result    int    // index into [Grid.Results]
 	Text      string // replaces the label of the result, unless empty
@@ -53,12 +56,12 @@ type GridDecision struct {
 	Why       string // shown when the cell is selected
 }
 
-// ExplainDecision returns the authorizer's reason for a request, and a [GridDecision] that explains that reason. If an
+// ExplainDecision returns the authorizer's reason for a request, and a [Decision] that explains that reason. If an
 // ACL decided, the decision lists every matching ACL with the winning permission, starting with the ACL that Kafka
 // logs. numbers maps each ACL to its number in the grid. The caller sets the decision's Result.
-func ExplainDecision(a *acl.Authorizer, numbers map[acl.Binding]int, q acl.Query) (acl.Reason, GridDecision) {
+func ExplainDecision(a *acl.Authorizer, numbers map[acl.Binding]int, q acl.Query) (acl.Reason, Decision) {
 	reason := a.Reason(q)
-	d := GridDecision{Operation: q.Operation}
+	d := Decision{Operation: q.Operation}
 	switch {
 	case reason.Rule == acl.SuperUser:
 		d.Why = "a super user: ACLs do not apply"
@@ -80,15 +83,21 @@ func ExplainDecision(a *acl.Authorizer, numbers map[acl.Binding]int, q acl.Query
 	return reason, d
 }
 
-// GridACL is an ACL in the coverage lists of a [Grid].
-type GridACL struct {
+// ACL is an ACL in the coverage lists of a [Grid].
+type ACL struct {
 	Number int // the number that decisions cite; 0 if no decision can refer to this ACL
 	Text   string
 	Gap    string // why the grid does not cover this ACL; empty if it does
 }
 
-//go:embed grid.js
-var gridScript template.JS
+var (
+	//go:embed grid.gohtml
+	gridTemplate string
+	//go:embed grid.js
+	gridScript template.JS
+)
 
-// gridFuncs returns the functions that grid.gohtml uses.
-func gridFuncs() template.FuncMap { return template.FuncMap{"gridView": newGridView} }
+// Part returns the grid as the part of a page.
+func (g *Grid) Part() *report.Part {
+	return &report.Part{Template: gridTemplate, Funcs: template.FuncMap{"gridView": newGridView}, Data: g, Script: gridScript}
+}

@@ -1,4 +1,4 @@
-package report
+package aclgrid
 
 import (
 	"slices"
@@ -8,8 +8,8 @@ import (
 )
 
 func TestACellCreditsAnACLOnlyWithTheOperationsThatItDecides(t *testing.T) {
-	v := newGridView(&Grid{Results: []GridResult{{Label: "denied", Symbol: "✓"}, {Label: "not checked"}}})
-	got := v.lines([]GridDecision{{Operation: acl.Write}, {Operation: acl.Read, ACLs: []int{15}}})
+	v := newGridView(&Grid{Results: []Result{{Label: "denied", Symbol: "✓"}, {Label: "not checked"}}})
+	got := v.lines([]Decision{{Operation: acl.Write}, {Operation: acl.Read, ACLs: []int{15}}})
 	if want := []lineView{{Text: "✓ denied: READ (#15)"}, {Text: "✓ denied: WRITE"}}; !slices.Equal(got, want) {
 		t.Errorf("lines = %v, want %v", got, want)
 	}
