@@ -7,33 +7,30 @@ import (
 )
 
 // layers returns the folders of the module from the top down, as ARCHITECTURE.md draws them. A folder may import the
-// folders after it. A package belongs to the longest folder that contains it, so "scenarios" stands for the suites.
-func layers() []string {
-	return []string{
-		"cmd", "examples", "kernelcount", "internal/dev",
-		"internal/webui",
-		"internal/jobs/scenariofile", "scenarios",
-		"internal/jobs/bench", "internal/jobs/bench/connbench",
-		"internal/jobs/acl/reproduce", "internal/jobs/acl",
-		"scenarios/stage", "scenarios/labtest",
-		"internal/lab", "internal/observe",
-		"scenarios/fleet", "scenarios/report",
-		"broker", "netlab", "bpf",
-		"internal/kafka", "internal/step",
-		"internal/base",
+// folders of its own layer, and those after it.
+func layers() [][]string {
+	return [][]string{
+		{"cmd", "examples", "kernelcount", "internal/dev"},
+		{"internal/webui"},
+		{"internal/jobs/scenariofile"},
+		{"internal/jobs/suites"},
+		{"internal/jobs/bench"},
+		{"internal/jobs/acl"},
+		{"scenarios", "internal/spec"},
+		{"internal/lab"},
+		{"internal/observe"},
+		{"broker", "netlab", "bpf"},
+		{"internal/kafka"},
+		{"internal/step"},
+		{"internal/base"},
 	}
 }
 
-// layerOf returns the index of a directory's folder in [layers], or -1.
+// layerOf returns the index of a directory's layer in [layers], or -1.
 func layerOf(dir string) int {
-	all := layers()
-	found := -1
-	for i, folder := range all {
-		if isUnder(dir, folder) && (found < 0 || len(folder) > len(all[found])) {
-			found = i
-		}
-	}
-	return found
+	return slices.IndexFunc(layers(), func(folders []string) bool {
+		return slices.ContainsFunc(folders, func(folder string) bool { return isUnder(dir, folder) })
+	})
 }
 
 // narrowerRules maps directories to the only ones that they may import besides their own.
@@ -70,11 +67,8 @@ func mayImport(f sourceFile, dir string) bool {
 			return isUnder(dir, folder) || slices.ContainsFunc(allowed, func(a string) bool { return isUnder(dir, a) })
 		}
 	}
-	if isUnder(f.dir, "scenarios") {
-		// Packages of several layers share scenarios/internal, and their tests run as specs.
-		if isUnder(dir, "scenarios/internal") || f.isTest && isUnder(dir, "scenarios") {
-			return true
-		}
+	if f.isTest && isUnder(f.dir, "scenarios") && dir == "internal/jobs/suites" {
+		return true // these tests run specs in a process of their own
 	}
 	return layerOf(f.dir) >= 0 && layerOf(dir) >= layerOf(f.dir)
 }
@@ -120,7 +114,9 @@ func TestImportsAgainstTheLayersAreRefused(t *testing.T) {
 		{"internal/lab/labconfig", "internal/jobs/acl/aclsource", false},
 		{"internal/base/wait", "internal/kafka/principal", false},
 		{"scenarios/limits", "scenarios/stage", true},
-		{"scenarios/fleet", "scenarios/stage", false},
+		{"scenarios/report", "internal/jobs/acl/audit", false},
+		{"internal/observe/new", "scenarios/report", false},
+		{"internal/jobs/acl/new", "internal/jobs/bench/connbench", false},
 		{"broker", "netlab/topology", false},
 		{"netlab", "bpf/sockacct", false},
 		{"bpf/sockacct", "internal/base/wait", false},
