@@ -141,7 +141,7 @@ func TestTwoContainersRunTheSameScenarioSideBySide(t *testing.T) {
 			first := newLabHost(t, tree, runs[0])
 			second := newLabHost(t, tree, runs[1])
 			log := &kit.Log{}
-			waiting := first.command("sh", "-c", c.firstPID, "sh", harness.BinaryPath(t), "run", file, "--report-dir", t.TempDir())
+			waiting := first.command("sh", "-c", c.firstPID, "sh", harness.BinaryPath(t), "run", file, "--report", t.TempDir())
 			waiting.Stdout = log
 			waiting.Stderr = log
 			harness.Must(t, waiting.Start())
@@ -150,7 +150,7 @@ func TestTwoContainersRunTheSameScenarioSideBySide(t *testing.T) {
 				return err == nil
 			})
 
-			second.mustRun(t, harness.BinaryPath(t), "run", file, "--report-dir", t.TempDir())
+			second.mustRun(t, harness.BinaryPath(t), "run", file, "--report", t.TempDir())
 			harness.WriteFile(t, dir, "go", "")
 			if err := waiting.Wait(); err != nil {
 				t.Errorf("the first run = %v, want exit 0\n%s", err, log)

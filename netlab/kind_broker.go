@@ -30,7 +30,7 @@ type brokerKind struct{}
 
 // command returns the "brokerlab broker" command line. A node with the "logs" key logs at DEBUG level.
 func (brokerKind) command(dir labDir, s *labState, n *topology.Node) (program, error) {
-	args := []string{s.Binary, "broker", "--config", dir.serverPropertiesPath(n)}
+	args := []string{s.Binary, "broker", "--properties", dir.serverPropertiesPath(n)}
 	if len(n.Logs) > 0 {
 		args = append(args, "--log-level", "DEBUG")
 	}

@@ -35,7 +35,7 @@ type Options struct {
 	// is /run/brokerlab.
 	Root string
 	// Binary is the program that runs owners, brokers and engines. The default is the running program. It must support
-	// the commands `lab owner DIR` (see [Owner]), `broker --config FILE` and `engine`. A program that is started with
+	// the commands `lab owner DIR` (see [Owner]), `broker --properties FILE` and `engine`. A program that is started with
 	// one of them and calls [Up] instead exits.
 	Binary string
 	// NoIPv6, if not empty, builds labs without IPv6, as on a machine that has none. Its text is reported as the

@@ -19,7 +19,7 @@ func TestCheckTestsEveryExpectationAndRemovesItsLab(t *testing.T) {
 	file := harness.InitExampleLab(t, "check-right")
 	dir := t.TempDir()
 	t.Cleanup(func() { harness.Brokerlab(t, "lab", "down", "check-right") }) // in case the command fails and leaves the lab up
-	r := harness.Brokerlab(t, "check", file, "--format", "json", "--report-dir", dir)
+	r := harness.Brokerlab(t, "check", file, "--format", "json", "--report", dir)
 	if r.Code != 0 {
 		t.Fatalf("check = %d, want 0\n%s%s", r.Code, r.Stdout, r.Stderr)
 	}
@@ -75,7 +75,7 @@ func TestCheckReportsAWrongExpectationWithTheDecidingACL(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	r := harness.Brokerlab(t, "check", file, "--report-dir", dir)
+	r := harness.Brokerlab(t, "check", file, "--report", dir)
 	if r.Code != 1 || line == 0 {
 		t.Fatalf("check = %d, want 1\n%s%s", r.Code, r.Stdout, r.Stderr)
 	}
@@ -114,11 +114,11 @@ func TestCheckAndInitReportEveryErrorInTheirInput(t *testing.T) {
 		t.Errorf("check = %d, %s, want 2 and who cannot log in", r.Code, r.Stderr)
 	}
 	empty := harness.WriteFile(t, dir, "empty.txt", "")
-	if r = harness.Brokerlab(t, "lab", "init", "--from-acls", empty, "--properties", "../../examples/acls/server.properties"); r.Code != 2 {
+	if r = harness.Brokerlab(t, "lab", "init", "--acls", empty, "--properties", "../../examples/acls/server.properties"); r.Code != 2 {
 		t.Errorf("lab init of no rules = %d, want 2", r.Code)
 	}
 	file := harness.InitExampleLab(t, "there")
-	r = harness.Brokerlab(t, "lab", "init", "--kafka-version", "4.4", "--from-acls", "../../examples/acls/acls.txt", "--properties", "../../examples/acls/server.properties", "-o", file)
+	r = harness.Brokerlab(t, "lab", "init", "--kafka-version", "4.4", "--acls", "../../examples/acls/acls.txt", "--properties", "../../examples/acls/server.properties", "-o", file)
 	if r.Code != 2 || !strings.Contains(r.Stderr, "already exists: use --force to replace it") {
 		t.Errorf("lab init over a file = %d, %s, want 2", r.Code, r.Stderr)
 	}
@@ -131,7 +131,7 @@ func TestInitJoinsACLFilesAndQuotesTheCommandThatItPrints(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	more := harness.WriteFile(t, dir, "more.csv", "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host\nUser:*,Topic,LITERAL,news,Read,Allow,*\n")
-	args := []string{"lab", "init", "--kafka-version", "4.4", "--from-acls", "../../examples/acls/acls.txt", "--from-acls", more, "--properties", "../../examples/acls/server.properties", "--force", "-o"}
+	args := []string{"lab", "init", "--kafka-version", "4.4", "--acls", "../../examples/acls/acls.txt", "--acls", more, "--properties", "../../examples/acls/server.properties", "--force", "-o"}
 	file := filepath.Join(dir, "my lab (1).yaml")
 	if out := harness.MustRun(t, "", harness.BinaryPath(t), append(args, file)...); !strings.Contains(out, "15 ACLs") || !strings.Contains(out, "brokerlab check '"+file+"'") {
 		t.Errorf("lab init prints %s, want 15 ACLs and a quoted path", out)
@@ -144,11 +144,11 @@ func TestInitJoinsACLFilesAndQuotesTheCommandThatItPrints(t *testing.T) {
 func TestInitDoesNotGuessAValueFromAConfigProvider(t *testing.T) {
 	t.Parallel()
 	properties := harness.WriteFile(t, t.TempDir(), "server.properties", "listeners=SASL_SSL://:9093\nconfig.providers=env\nsuper.users=User:${env:BOSS}\n")
-	args := []string{"lab", "init", "--kafka-version", "4.4", "--from-acls", "../../examples/acls/acls.txt", "--properties", properties}
+	args := []string{"lab", "init", "--kafka-version", "4.4", "--acls", "../../examples/acls/acls.txt", "--properties", properties}
 	if r := harness.Brokerlab(t, args...); r.Code != 2 || !strings.Contains(r.Stderr, "--set super.users=") {
 		t.Errorf("lab init = %d, %s, want 2 and the key", r.Code, r.Stderr)
 	}
-	if out := harness.MustRun(t, "", harness.BinaryPath(t), append(args, "--override", "super.users=User:boss")...); !strings.Contains(out, `"User:boss;User:lab-admin"`) {
+	if out := harness.MustRun(t, "", harness.BinaryPath(t), append(args, "--set", "super.users=User:boss")...); !strings.Contains(out, `"User:boss;User:lab-admin"`) {
 		t.Errorf("the lab file lacks the overridden super user:\n%s", out)
 	}
 }
@@ -159,7 +159,7 @@ func TestCheckOfAClusterPassesOnlyIfItProvedSomething(t *testing.T) {
 	server := "127.0.0.1:" + strconv.Itoa(kit.FreePort())
 	properties := harness.WriteFile(t, dir, "server.properties", "listeners=PLAINTEXT://"+server+"\n"+
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n")
-	harness.Start(t, "broker", "--config", properties)
+	harness.Start(t, "broker", "--properties", properties)
 	kit.Eventually(t, "the broker creates an ACL", func() bool {
 		return harness.Brokerlab(t, "acls", "--bootstrap-server", server, "--add", "--allow-principal", "User:ann", "--operation", "Read", "--topic", "orders").Code == 0
 	})
@@ -182,7 +182,7 @@ func TestCheckOfAClusterPassesOnlyIfItProvedSomething(t *testing.T) {
 	head, _, _ := strings.Cut(harness.ReadFile(t, file), "expect:")
 	other := harness.WriteFile(t, dir, "other.yaml", strings.Replace(head, "User:ann", "User:ANONYMOUS", 1)+
 		"expect: [{principal: 'User:ANONYMOUS', from: 203.0.113.1, resource: 'Topic:orders', operations: {DESCRIBE: allow}}]\n")
-	lacking := harness.Brokerlab(t, "check", other, "--bootstrap-server", server, "--report-dir", dir)
+	lacking := harness.Brokerlab(t, "check", other, "--bootstrap-server", server, "--report", dir)
 	if lacking.Code != 2 {
 		t.Errorf("check of an ACL that the cluster lacks = %d, want 2", lacking.Code)
 	}
@@ -190,7 +190,7 @@ func TestCheckOfAClusterPassesOnlyIfItProvedSomething(t *testing.T) {
 	if !strings.Contains(out, "0 of 1 ACLs exercised") || !strings.Contains(out, "the cluster does not have this ACL") || !strings.Contains(out, "came from 127.0.0.1") {
 		t.Errorf("check credits an ACL that the cluster lacks, or hides its address:\n%s", out)
 	}
-	harness.Brokerlab(t, "check", filepath.Join(dir, "missing.yaml"), "--report-dir", dir)
+	harness.Brokerlab(t, "check", filepath.Join(dir, "missing.yaml"), "--report", dir)
 	if _, err := os.Stat(filepath.Join(dir, "junit.xml")); err == nil {
 		t.Error("a run that failed to start left the report of the one before")
 	}

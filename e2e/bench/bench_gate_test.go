@@ -18,7 +18,7 @@ func TestAGatedBenchChecksALiveRunAndThenItsSavedResult(t *testing.T) {
 	dir := t.TempDir()
 	saved, junit := filepath.Join(dir, "run.json"), filepath.Join(dir, "junit.xml")
 	gate := []string{"bench", "connections", "--junit", junit}
-	p := harness.RunLong(t, append(slices.Clone(gate), "--target", "broker", "--config", "max.ssl.connections=20", "--listener", "SSL", "--steps", "10,50",
+	p := harness.RunLong(t, append(slices.Clone(gate), "--target", "brokerlab", "--properties", "max.ssl.connections=20", "--listener", "SSL", "--steps", "10,50",
 		"--timeout", "3s", "--settle", "0", "--save", saved, "--assert", "limit=20", "--assert", "limit=max.ssl.connections",
 		"--assert", "connected=20", "--assert", "broker.connections=20", "--assert", "waiting=30", "--assert", "refused=0", "--assert", "admission.p99>2s")...)
 	if code := p.Cmd.ProcessState.ExitCode(); code != 0 || !strings.Contains(harness.ReadFile(t, junit), `tests="7" disabled="0" errors="0" failures="0"`) {
@@ -33,7 +33,7 @@ func TestAGatedBenchThatIsInterruptedIsNotMeasured(t *testing.T) {
 	t.Parallel()
 	harness.NeedRoot(t)
 	junit := filepath.Join(t.TempDir(), "junit.xml")
-	p := harness.Start(t, "bench", "connections", "--target", "broker", "--max", "2000", "--rate", "5", "--warm-up", "0", "--settle", "0",
+	p := harness.Start(t, "bench", "connections", "--target", "brokerlab", "--max", "2000", "--rate", "5", "--warm-up", "0", "--settle", "0",
 		"--assert", "connected>=0", "--junit", junit)
 	kit.Eventually(t, "the bench begins", func() bool { return strings.Contains(p.Log.String(), "connecting:") })
 	p.Stop(t, syscall.SIGINT)

@@ -32,7 +32,7 @@ func TestLoadOnTheInterBrokerListenerNeedsConsentToEvictOtherClients(t *testing.
 	}
 	harness.Brokerlab(t, slices.Concat(bench, []string{"5"})...).Expect(t, 0, "all 5 connections are up")
 	harness.Brokerlab(t, slices.Concat(bench, []string{"25"})...).Expect(t, 2, "max.connections=30", "--allow-eviction")
-	harness.Brokerlab(t, "fleet", "run", "--bootstrap-server", target, "--topic", "fleet", "--target", target, "--connections", "25", "--yes", "--wait", "1s").
+	harness.Brokerlab(t, "fleet", "run", "--bootstrap-server", target, "--topic", "fleet", "--brokers", target, "--connections", "25", "--yes", "--wait", "1s").
 		Expect(t, 2, "--allow-eviction")
 	if n := evicted(); n != 0 {
 		t.Fatalf("%d clients were disconnected without --allow-eviction", n)
@@ -51,8 +51,8 @@ func TestABenchNamesTheDescriptorLimitOfABrokerWithALargeReserve(t *testing.T) {
 		t.Skipf("the descriptor limit is below %d", files)
 	}
 	address := "127.0.0.1:" + strconv.Itoa(kit.FreePort())
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", `ulimit -n "$0" && exec "$@"`, strconv.Itoa(files), harness.BinaryPath(t), "broker", "-o", "node.id=1",
-		"-o", "listeners=PLAINTEXT://"+address, "-o", "log.dirs="+t.TempDir(), "-o", "kernel.accounting=off")
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", `ulimit -n "$0" && exec "$@"`, strconv.Itoa(files), harness.BinaryPath(t), "broker", "--set", "node.id=1",
+		"--set", "listeners=PLAINTEXT://"+address, "--set", "log.dirs="+t.TempDir(), "--set", "kernel.accounting=off")
 	harness.Background(t, cmd)
 	kit.Eventually(t, "the broker listens", func() bool {
 		c, err := net.Dial("tcp", address)

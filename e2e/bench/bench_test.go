@@ -16,7 +16,7 @@ func TestABenchCreatesAndRemovesItsOwnLab(t *testing.T) {
 	harness.NeedIdleMachine(t)
 	harness.NeedRoot(t)
 	dir := t.TempDir()
-	p := harness.RunLong(t, "bench", "connections", "--target", "broker", "--config", "max.connections=20", "--listener", "SSL", "--steps", "10,50",
+	p := harness.RunLong(t, "bench", "connections", "--target", "brokerlab", "--properties", "max.connections=20", "--listener", "SSL", "--steps", "10,50",
 		"--timeout", "3s", "--settle", "0", "--save", filepath.Join(dir, "run.json"))
 	b := harness.ReadBench(t, filepath.Join(dir, "run.json"))
 	if b.Target.Product != "broker" || b.Verdict.Kind != "limit" || len(b.Steps) == 0 {
@@ -32,7 +32,7 @@ func TestABenchComparesKafkaWithBrokerlab(t *testing.T) {
 	harness.NeedKafka(t, "4.4.0")
 	harness.HoldJVMSlot(t)
 	dir := t.TempDir()
-	p := harness.RunLong(t, "bench", "connections", "--target", "broker", "--target", "kafka", "--max", "50", "--timeout", "60s", "--settle", "0",
+	p := harness.RunLong(t, "bench", "connections", "--target", "brokerlab", "--target", "kafka", "--max", "50", "--timeout", "60s", "--settle", "0",
 		"--save", filepath.Join(dir, "run.json"), "--report", filepath.Join(dir, "run.html"))
 	if code := p.Cmd.ProcessState.ExitCode(); code != 0 || !strings.Contains(p.Log.String(), "kafka:4.4.0/broker") {
 		t.Fatalf("bench connections of both = exit %d\n%s", code, p.LogTail())
@@ -54,7 +54,7 @@ func TestABenchComparesKafkaWithBrokerlab(t *testing.T) {
 func TestABenchThatIsInterruptedRemovesItsLab(t *testing.T) {
 	t.Parallel()
 	harness.NeedRoot(t)
-	p := harness.Start(t, "bench", "connections", "--target", "broker", "--max", "2000", "--rate", "5", "--warm-up", "0", "--settle", "0")
+	p := harness.Start(t, "bench", "connections", "--target", "brokerlab", "--max", "2000", "--rate", "5", "--warm-up", "0", "--settle", "0")
 	kit.Eventually(t, "the bench begins", func() bool { return strings.Contains(p.Log.String(), "connecting:") })
 	p.Stop(t, syscall.SIGINT)
 	if code := p.Cmd.ProcessState.ExitCode(); code != 1 {

@@ -129,7 +129,7 @@ steps:
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			harness.ExpectEnd(t, harness.StartWithLowLimit(t, "--report-dir", dir, harness.WriteFile(t, dir, "full.yaml", head+c.steps+"\n")), c.code, c.texts...)
+			harness.ExpectEnd(t, harness.StartWithLowLimit(t, "--report", dir, harness.WriteFile(t, dir, "full.yaml", head+c.steps+"\n")), c.code, c.texts...)
 		})
 	}
 }
@@ -179,7 +179,7 @@ func TestALostWorkerMakesAScenarioInconclusive(t *testing.T) {
 	harness.NeedIdleMachine(t)
 	dir := t.TempDir()
 	text, _, _ := strings.Cut(harness.ReadFile(t, smallExample(t, 400, "")), "  - name: clients, brokers")
-	p := harness.StartWithLowLimit(t, "--report-dir", dir, harness.WriteFile(t, dir, "lost.yaml", text+"  - {for: 10m, assert: {dropped: 0}}\n"))
+	p := harness.StartWithLowLimit(t, "--report", dir, harness.WriteFile(t, dir, "lost.yaml", text+"  - {for: 10m, assert: {dropped: 0}}\n"))
 	if err := syscall.Kill(awaitWorkers(t, p)[0], syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}

@@ -226,7 +226,7 @@ func (b *broker) ctx() context.Context {
 // start starts the broker's process and waits until it is ready.
 func (b *broker) start() {
 	b.t.Helper()
-	command := []string{b.env.brokerBinary, "broker", "--config", b.dir + "/server.properties"}
+	command := []string{b.env.brokerBinary, "broker", "--properties", b.dir + "/server.properties"}
 	if b.isKafka {
 		command = kafkaCommand(b.t, "kafka.Kafka", b.dir+"/server.properties")
 		b.log = &kit.Log{}

@@ -236,7 +236,7 @@ func (p *brokerProcess) command(file, release string) (*exec.Cmd, error) {
 		if err != nil {
 			return nil, err
 		}
-		return exec.Command(path, "broker", "--config", file), nil
+		return exec.Command(path, "broker", "--properties", file), nil
 	}
 	dataDir := p.properties["log.dirs"]
 	if _, err := os.Stat(filepath.Join(dataDir, "meta.properties")); err != nil {

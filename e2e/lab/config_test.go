@@ -22,7 +22,7 @@ func TestAnInvalidConfigPreventsTheStartAndListsAllErrors(t *testing.T) {
 		"principal.builder.class=com.example.Builder",
 		"log.dirs=" + dir + "/data",
 	}, "\n"))
-	r := harness.Brokerlab(t, "broker", "--config", properties)
+	r := harness.Brokerlab(t, "broker", "--properties", properties)
 	if r.Code == 0 {
 		t.Fatal("a wrong config started")
 	}
@@ -37,7 +37,7 @@ func TestAnUnknownKeyGivesAWarningWithASuggestion(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	properties := harness.WriteFile(t, dir, "server.properties", "node.id=1\nlisteners=PLAINTEXT://127.0.0.1:0\nnum.netwrok.threads=2\n")
-	r := harness.Brokerlab(t, "broker", "--config", properties, "--strict")
+	r := harness.Brokerlab(t, "broker", "--properties", properties, "--strict")
 	if r.Code == 0 || !strings.Contains(r.Stderr, "num.network.threads") {
 		t.Errorf("--strict: exit %d, said %q; want a failure that suggests num.network.threads", r.Code, r.Stderr)
 	}
@@ -71,7 +71,7 @@ func TestARealKRaftConfigStarts(t *testing.T) {
 		"log.segment.bytes=1073741824",
 		"log.retention.check.interval.ms=300000",
 	}, "\n"))
-	harness.Start(t, "broker", "--config", properties)
+	harness.Start(t, "broker", "--properties", properties)
 	kit.Eventually(t, "the broker lists its connections", func() bool {
 		return harness.Brokerlab(t, "connections", "list", "--bootstrap-server", "127.0.0.1:"+port).Code == 0
 	})
@@ -79,7 +79,7 @@ func TestARealKRaftConfigStarts(t *testing.T) {
 
 func TestABrokerRefusesAnEmptyConfigFile(t *testing.T) {
 	t.Parallel()
-	if r := harness.Brokerlab(t, "broker", "--config", harness.WriteFile(t, t.TempDir(), "server.properties", "# nothing\n")); r.Code != 2 || !strings.Contains(r.Stderr, "is empty") {
+	if r := harness.Brokerlab(t, "broker", "--properties", harness.WriteFile(t, t.TempDir(), "server.properties", "# nothing\n")); r.Code != 2 || !strings.Contains(r.Stderr, "is empty") {
 		t.Errorf("broker = %d, %s, want 2 and the cause", r.Code, r.Stderr)
 	}
 }

@@ -37,7 +37,7 @@ func TestABrokerStopsCleanlyWithoutTheReaderOfItsLog(t *testing.T) {
 	t.Parallel()
 	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGHUP} {
 		dir, address := t.TempDir(), fmt.Sprintf("127.0.0.1:%d", kit.FreePort())
-		cmd, reader := startPiped(t, "broker", "-o", "listeners=PLAINTEXT://"+address, "-o", "log.dirs="+dir, "-o", "kernel.accounting=off")
+		cmd, reader := startPiped(t, "broker", "--set", "listeners=PLAINTEXT://"+address, "--set", "log.dirs="+dir, "--set", "kernel.accounting=off")
 		kit.Eventually(t, "the broker listens", func() bool {
 			c, err := net.Dial("tcp", address)
 			return err == nil && c.Close() == nil
@@ -61,7 +61,7 @@ func TestALabAndItsProgramsEndWithTheirRunner(t *testing.T) {
 	}{"SIGKILL": {syscall.SIGKILL, false}, "SIGHUP": {syscall.SIGHUP, false}, "closed pipe": {0, true}, "Ctrl-C on a pipeline": {syscall.SIGINT, true}} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			cmd, reader := startPiped(t, "run", "--report-dir", dir, harness.WriteFile(t, dir, "s.yaml", `name: test
+			cmd, reader := startPiped(t, "run", "--report", dir, harness.WriteFile(t, dir, "s.yaml", `name: test
 subnets: {dc: {cidr: 10.1.0.0/24}}
 steps:
   - exec: {in: dc, background: true, cmd: 'echo $$ $BROKERLAB_LAB_DIR > new; mv new began; exec sleep infinity'}

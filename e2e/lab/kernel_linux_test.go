@@ -19,9 +19,9 @@ import (
 // brokerAt starts a broker behind a command prefix, waits until it responds at address, and returns its process ID.
 func brokerAt(t *testing.T, prefix []string, address string, properties ...string) (pid string) {
 	t.Helper()
-	line := slices.Concat(prefix, []string{harness.BinaryPath(t), "broker", "-o", "node.id=1", "-o", "listeners=PLAINTEXT://" + address})
+	line := slices.Concat(prefix, []string{harness.BinaryPath(t), "broker", "--set", "node.id=1", "--set", "listeners=PLAINTEXT://" + address})
 	for _, p := range properties {
-		line = append(line, "-o", p)
+		line = append(line, "--set", p)
 	}
 	cmd := exec.Command(line[0], line[1:]...)
 	harness.Background(t, cmd)
@@ -140,7 +140,7 @@ func TestInACgroupNamespaceOnlyItsOwnListenersAreExact(t *testing.T) {
 			t.Errorf("show of a broker inside = %+v, want it exact", c)
 		}
 	}
-	unseen := append(box.OnlyMounted(), harness.BinaryPath(t), "broker", "-o", "node.id=1", "-o", "listeners=PLAINTEXT://127.0.0.1:0", "-o", "kernel.accounting=require")
+	unseen := append(box.OnlyMounted(), harness.BinaryPath(t), "broker", "--set", "node.id=1", "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "kernel.accounting=require")
 	if r := harness.Run(t, "", unseen[0], unseen[1:]...); r.Code != 2 || !strings.Contains(r.Stderr, "this process is outside it") {
 		t.Errorf("a broker outside the mounted part = %+v, want exit status 2 and why", r)
 	}

@@ -22,8 +22,8 @@ func TestTheMetricsOfALiveBrokerMatchTheDocs(t *testing.T) {
 	b := harness.StartBroker(t)
 	b.Stop(t, syscall.SIGTERM)
 	port := strconv.Itoa(kit.FreePort())
-	b.Process = harness.Start(t, "broker", "--config", b.Dir+"/server.properties", "-o", "metrics.listener=127.0.0.1:"+port,
-		"-o", "authorizer.class.name=brokerlab", "-o", "allow.everyone.if.no.acl.found=true", "-o", "client.config.policy.class.name=log")
+	b.Process = harness.Start(t, "broker", "--properties", b.Dir+"/server.properties", "--set", "metrics.listener=127.0.0.1:"+port,
+		"--set", "authorizer.class.name=brokerlab", "--set", "allow.everyone.if.no.acl.found=true", "--set", "client.config.policy.class.name=log")
 	b.AwaitReady(t)
 	harness.MustRun(t, "", harness.BinaryPath(t), "configs", "--bootstrap-server", b.Address("PLAINTEXT"), "--alter", "--entity-type", "clients", "--entity-default",
 		"--add-config", "producer_byte_rate=1000000,consumer_byte_rate=1000000")

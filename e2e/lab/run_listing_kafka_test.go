@@ -18,7 +18,7 @@ func passesOnKafka(t *testing.T, version string, args ...string) (passed []strin
 	harness.NeedRoot(t)
 	harness.NeedKafka(t, version)
 	dir := t.TempDir()
-	p := harness.RunLong(t, append([]string{"run", "listing", "--target", "kafka:" + version, "--report-dir", dir}, args...)...)
+	p := harness.RunLong(t, append([]string{"run", "listing", "--target", "kafka:" + version, "--report", dir}, args...)...)
 	if code := p.Cmd.ProcessState.ExitCode(); code != 0 {
 		t.Fatalf("run listing on Kafka %s = exit %d, want 0\n%s", version, code, p.LogTail())
 	}

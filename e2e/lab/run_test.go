@@ -17,7 +17,7 @@ func TestARunExitsWithThreeIfTheKernelLacksAFeature(t *testing.T) {
 	harness.NeedRoot(t)
 	dir := t.TempDir()
 	env := []string{"BROKERLAB_KERNEL_OFF=accounting"}
-	got := harness.BrokerlabWith(t, env, "run", "accounting", "--shard", "1/2", "--scale", "0.05", "--report-dir", dir)
+	got := harness.BrokerlabWith(t, env, "run", "accounting", "--shard", "1/2", "--scale", "0.05", "--report", dir)
 	if got.Code != 3 || !strings.Contains(got.Stderr, "this kernel lacks a required feature") {
 		t.Fatalf("run without kernel accounting = exit %d %q, want 3\n%s", got.Code, got.Stderr, got.Stdout)
 	}
@@ -55,7 +55,7 @@ func TestApacheKafkaPassesTheSpecsOfItsFeatures(t *testing.T) {
 	harness.NeedRoot(t)
 	harness.NeedKafka(t, "4.4.0")
 	dir := t.TempDir()
-	p := harness.RunLong(t, "run", "--target", "kafka", "--label-filter", "kafka || configpush", "--scale", "0.1", "--report-dir", dir)
+	p := harness.RunLong(t, "run", "--target", "kafka", "--label-filter", "kafka || configpush", "--scale", "0.1", "--report", dir)
 	output := strings.Join(strings.Fields(p.Log.String()), " ")
 	if code := p.Cmd.ProcessState.ExitCode(); code != 0 {
 		t.Fatalf("run --target kafka = exit %d, want 0\n%s", code, p.LogTail())

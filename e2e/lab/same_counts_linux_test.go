@@ -65,7 +65,7 @@ func expectSameCounts(t *testing.T, config, limit string, own int, flags ...stri
 	const open = 5
 	waiting, kernel := 8+own-open, 8+own
 	file := harness.WriteFile(t, dir, "held.yaml", fmt.Sprintf(heldScenario, config, open-own, waiting))
-	run := startWatchedRun(t, append([]string{file, "--report-dir", dir}, flags...)...)
+	run := startWatchedRun(t, append([]string{file, "--report", dir}, flags...)...)
 	g.Eventually(filepath.Join).WithArguments(dir, "started").Should(gomega.BeAnExistingFile())
 	lab := regexp.MustCompile(fmt.Sprintf(`spec-%d-[\d-]+`, run.cmd.Process.Pid)).FindString(harness.Brokerlab(t, "lab", "list").Stdout)
 

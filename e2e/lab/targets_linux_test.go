@@ -16,7 +16,7 @@ func TestABenchComparesTheValuesOfARepeatedKey(t *testing.T) {
 	harness.NeedIdleMachine(t)
 	harness.NeedRoot(t)
 	bench := []string{
-		"bench", "connections", "--target", "broker", "--steps", "30", "--timeout", "1s", "--settle", "0", "--warm-up", "0",
+		"bench", "connections", "--target", "brokerlab", "--steps", "30", "--timeout", "1s", "--settle", "0", "--warm-up", "0",
 		"--set", "max.connections.per.ip=900", "--set", "max.connections=10", "--set", "max.connections=20",
 	}
 	got := harness.Brokerlab(t, bench...)

@@ -20,7 +20,7 @@ type scenarioCase struct{ name, steps, message string }
 func expectScenarios(t *testing.T, code int, outcome string, cases []scenarioCase, env ...string) {
 	t.Helper()
 	dir := t.TempDir()
-	args := []string{"--report-dir", dir}
+	args := []string{"--report", dir}
 	for _, c := range cases {
 		args = append(args, harness.WriteFile(t, dir, c.name+".yaml", harness.ScenarioHead+c.steps))
 	}

@@ -117,7 +117,7 @@ func TestTheReportChartsWorkingAndDelayOfModels(t *testing.T) {
 	file := harness.WriteFile(t, dir, "s.yaml", harness.HealthHead+harness.SingleBroker+harness.PlainSubnet+
 		"clients: {a: {count: 1, app: java-producer, topic: t, every: 100ms}}\nsteps:\n"+harness.StartGroup+
 		"  - {for: 1s}\n  - {pause: broker1, until: {working: 0}}\n")
-	if code, r := harness.RunScenarios(t, file, "--report-dir", dir); code != 0 {
+	if code, r := harness.RunScenarios(t, file, "--report", dir); code != 0 {
 		t.Fatalf("run = exit %d, want 0: %+v", code, r)
 	}
 	var report struct {

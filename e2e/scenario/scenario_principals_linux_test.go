@@ -55,7 +55,7 @@ func TestRunAndExplainAgreeOnThePrincipalsOfGeneratedConfigs(t *testing.T) {
 			var acls, clients strings.Builder
 			for i, protocol := range protocols {
 				who := map[string]string{"SSL": subject, "PLAINTEXT": "User:ANONYMOUS", "SASL_SSL": "User:ann", "SASL_PLAINTEXT": "User:ann"}[protocol]
-				got := harness.Run(t, "[]", harness.BinaryPath(t), "acls", "explain", "--acls", "-", "--properties", file, "--listener", fmt.Sprint("L", i),
+				got := harness.Run(t, "[]", harness.BinaryPath(t), "acls", "explain", "-", "--properties", file, "--listener", fmt.Sprint("L", i),
 					"--principal", who, "--operation", "Write", "--topic", "t", "--format", "json")
 				var explained struct{ Principal string }
 				if err := json.Unmarshal([]byte(got.Stdout), &explained); err != nil || explained.Principal == "" {

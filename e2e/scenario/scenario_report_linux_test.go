@@ -22,7 +22,7 @@ func TestAScenarioReportHasThreeCountsWithLimitsStepsAndGaps(t *testing.T) {
   - {name: fails, for: 300ms, assert: {connected: 5}}
   - start: broker1
 `)
-	code, _ := harness.RunScenarios(t, file, "--set", "max.connections=7", "--set", "max.connections=8", "--report-dir", dir)
+	code, _ := harness.RunScenarios(t, file, "--set", "max.connections=7", "--set", "max.connections=8", "--report", dir)
 	g.Expect(code).To(gomega.Equal(1))
 	var r struct {
 		Specs []struct{ Timelines []harness.ReportTimeline }
@@ -68,7 +68,7 @@ func TestScenariosRunInOrderAndEachFailureHasTheCommandOfItsOwnFile(t *testing.T
 	harness.NeedIdleMachine(t)
 	g, dir := gomega.NewWithT(t), t.TempDir()
 	const fails = harness.ScenarioHead + "  - {connect: apps, for: 100ms, assert: {attempts: 99}}\n"
-	harness.RunScenarios(t, harness.WriteFile(t, dir, "b.yaml", fails), harness.WriteFile(t, dir, "a.yaml", fails), "--report-dir", dir)
+	harness.RunScenarios(t, harness.WriteFile(t, dir, "b.yaml", fails), harness.WriteFile(t, dir, "a.yaml", fails), "--report", dir)
 	var r struct {
 		Specs []struct{ Name, Rerun string }
 	}
@@ -86,7 +86,7 @@ func TestScenariosRunInOrderAndEachFailureHasTheCommandOfItsOwnFile(t *testing.T
 func TestReportsHaveTheNotesOfStepsAndTheClientsThatNeverStarted(t *testing.T) {
 	harness.NeedIdleMachine(t)
 	g, dir := gomega.NewWithT(t), t.TempDir()
-	code, _ := harness.RunScenarios(t, "--report-dir", dir, harness.WriteFile(t, dir, "a.yaml", `name: test
+	code, _ := harness.RunScenarios(t, "--report", dir, harness.WriteFile(t, dir, "a.yaml", `name: test
 nodes: {broker1: {kind: broker}}
 subnets: {dc: {cidr: 10.1.0.0/24}}
 clients: {held: {count: 9, listener: SSL, rate: 0.01}, all: {count: 3, listener: PLAINTEXT}}

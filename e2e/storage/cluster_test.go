@@ -88,7 +88,7 @@ type cluster struct {
 func newCluster(t *testing.T, m mode, dir string, engineConfigs, brokerConfigs []string) *cluster {
 	t.Helper()
 	c := &cluster{t: t, brokerAddress: loopback(kit.FreePort())}
-	broker := []string{"broker", "-o", "node.id=1", "-o", "listeners=PLAINTEXT://" + c.brokerAddress, "-o", "kernel.accounting=off"}
+	broker := []string{"broker", "--set", "node.id=1", "--set", "listeners=PLAINTEXT://" + c.brokerAddress, "--set", "kernel.accounting=off"}
 	broker = append(broker, overrides(brokerConfigs)...)
 	if m == embedded {
 		broker = append(broker, overrides(append([]string{"log.dirs=" + dir}, engineConfigs...))...)
@@ -131,7 +131,7 @@ func twoFreePorts() int {
 
 func overrides(configs []string) (args []string) {
 	for _, c := range configs {
-		args = append(args, "-o", c)
+		args = append(args, "--set", c)
 	}
 	return args
 }

@@ -114,7 +114,7 @@ func openStored(t *testing.T, m mode, dir string) *stored {
 		"listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
 	})
 	broker := s.processes[len(s.processes)-1]
-	broker.args = append(broker.args, "-o", "listeners=PLAINTEXT://"+s.brokerAddress+",SASL_PLAINTEXT://"+s.saslAddress)
+	broker.args = append(broker.args, "--set", "listeners=PLAINTEXT://"+s.brokerAddress+",SASL_PLAINTEXT://"+s.saslAddress)
 	s.start()
 	s.connect()
 	t.Cleanup(s.conn.close)

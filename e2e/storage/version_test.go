@@ -70,7 +70,7 @@ func TestADataDirectoryOfAnUnknownVersionIsRejectedAndLeftUnchanged(t *testing.T
 			binary := kit.Binary(t)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			broker := exec.CommandContext(ctx, binary, "broker", "-o", "listeners=PLAINTEXT://127.0.0.1:0", "-o", "log.dirs="+dir)
+			broker := exec.CommandContext(ctx, binary, "broker", "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "log.dirs="+dir)
 			out, _ := broker.CombinedOutput()
 			if broker.ProcessState.ExitCode() != 2 || !strings.Contains(string(out), file) || !strings.Contains(string(out), "99") {
 				t.Errorf("the broker ended with %v, want status 2 and the file and version named:\n%s", broker.ProcessState, out)

@@ -83,8 +83,8 @@ func crowdedBroker(b *testing.B, connections int) string {
 	}
 	address := l.Addr().String()
 	_ = l.Close() // it only chose the port
-	broker := exec.CommandContext(b.Context(), binary, "broker", "-o", "node.id=1", "-o", "listeners=PLAINTEXT://"+address,
-		"-o", "socket.listen.backlog.size=4096")
+	broker := exec.CommandContext(b.Context(), binary, "broker", "--set", "node.id=1", "--set", "listeners=PLAINTEXT://"+address,
+		"--set", "socket.listen.backlog.size=4096")
 	if err := broker.Start(); err != nil {
 		b.Fatal(err)
 	}

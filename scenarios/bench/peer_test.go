@@ -111,7 +111,7 @@ func brokerlabPeer(b *testing.B, protocol fleet.Protocol, cert certificate, more
 	b.Helper()
 	p := newPeer(b, brokerlabName, cert)
 	lines := slices.Concat(p.properties(b, protocol, cert, ""), []string{"kernel.accounting=off"}, more)
-	p.args = []string{testenv.Binary(b), "broker", "--config", p.writeFile(b, "server.properties", lines...)}
+	p.args = []string{testenv.Binary(b), "broker", "--properties", p.writeFile(b, "server.properties", lines...)}
 	return p
 }
 

@@ -60,7 +60,7 @@ func startBroker(b *testing.B, protocol string, extraProperties ...string) *serv
 // brokerCommand returns the command that runs a broker with a properties file.
 func brokerCommand(b *testing.B, config string) *exec.Cmd {
 	b.Helper()
-	return exec.Command(testenv.Binary(b), "broker", "--config", config)
+	return exec.Command(testenv.Binary(b), "broker", "--properties", config)
 }
 
 // startTimeout is long, because it only ends a benchmark that has already failed.

@@ -103,7 +103,7 @@ func (l *lockedBuffer) String() string {
 func startBroker(t *testing.T, config string) *brokerProcess {
 	t.Helper()
 	ctx := context.WithoutCancel(t.Context())
-	cmd := exec.CommandContext(ctx, brokerlabBinary(t), "broker", "--config", config, "--log-level", "WARN")
+	cmd := exec.CommandContext(ctx, brokerlabBinary(t), "broker", "--properties", config, "--log-level", "WARN")
 	p := &brokerProcess{cmd: cmd, log: &lockedBuffer{}}
 	p.cmd.Stdout, p.cmd.Stderr = p.log, p.log
 	if err := p.cmd.Start(); err != nil {

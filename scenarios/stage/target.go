@@ -202,7 +202,7 @@ func (p Product) Command(ctx context.Context, properties string) (*exec.Cmd, err
 		if err != nil {
 			return nil, err
 		}
-		args = []string{binary, "broker", "--config", properties}
+		args = []string{binary, "broker", "--properties", properties}
 	}
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // the program is brokerlab or Java
 	cmd.Env = append(cmd.Environ(), selfstart.Mark(args))

@@ -56,7 +56,7 @@ func StartBroker(t *testing.T, extraProperties ...string) *Broker {
 		"kernel.accounting=auto",
 	}
 	properties := WriteFile(t, dir, "server.properties", strings.Join(append(config, extraProperties...), "\n")+"\n")
-	b.Process = Start(t, "broker", "--config", properties)
+	b.Process = Start(t, "broker", "--properties", properties)
 	b.AwaitReady(t)
 	return b
 }
@@ -80,7 +80,7 @@ func (b *Broker) Address(protocol string) string {
 func (b *Broker) Restart(t *testing.T) {
 	t.Helper()
 	b.Stop(t, syscall.SIGKILL)
-	b.Process = Start(t, "broker", "--config", b.Dir+"/server.properties")
+	b.Process = Start(t, "broker", "--properties", b.Dir+"/server.properties")
 	b.AwaitReady(t)
 }
 

@@ -52,7 +52,7 @@ func ForCluster(ctx context.Context, cl *kgo.Client, name, flag string) (v Versi
 		v.Name, v.CIDR, v.Source = given.Name, given.CIDR, given.Source
 	case given.CIDR != v.CIDR:
 		return Version{}, nil, fmt.Errorf("%s %s contradicts the cluster at %s, which runs Kafka %s: omit the flag, "+
-			"or save the ACLs with \"brokerlab acls export\" and pass the file with --acls", FromFlag, given.Name, name, v.Name)
+			"or save the ACLs with \"brokerlab acls export\" and read that file", FromFlag, given.Name, name, v.Name)
 	case !strings.HasPrefix(v.Name, "before") && !strings.HasPrefix(given.Name+".", v.Name+"."):
 		warnings = append(warnings, fmt.Sprintf("%s %s is ignored: the cluster at %s runs Kafka %s", FromFlag, given.Name, name, v.Name))
 	}

@@ -94,7 +94,7 @@ Exit status with --connections or --log: 0 no client is affected, 1 some are, 2 
 	addACLSource(c, &o.aclSource)
 	f := c.Flags()
 	c.PreRun = nil // the arguments are two sets of ACLs
-	f.Lookup("acls").Usage, f.Lookup("acls").Hidden = "with --upgrade: a further `file` of the same set of ACLs; may be repeated", false
+	f.StringArrayVar(&o.files, "acls", nil, "with --upgrade: a further `file` of the same set of ACLs; may be repeated")
 	f.BoolVar(&o.upgrade, "upgrade", false, "compare one set of ACLs on Kafka before 4.4 and on 4.4")
 	f.StringVar(&o.base, "base", "", "compare one path of the work tree with this git revision, `REF`")
 	c.MarkFlagsMutuallyExclusive("base", "upgrade")

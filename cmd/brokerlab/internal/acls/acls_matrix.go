@@ -23,7 +23,6 @@ type aclsMatrixOptions struct {
 	principal, listener           string
 	topic, group, transactionalID string
 	cluster                       bool
-	html                          bool
 	report                        string
 	format                        cli.Format
 }
@@ -69,8 +68,6 @@ matrix, or the page cannot be written.`,
 	f.StringVar(&o.transactionalID, "transactional-id", "", "only this transactional `id`")
 	f.BoolVar(&o.cluster, "cluster", false, "only the cluster")
 	f.StringVar(&o.report, "report", "", "write an HTML page with a filterable grid to `FILE`, instead of printing text")
-	f.BoolVar(&o.html, "html", false, "print the page of --report")
-	f.Lookup("html").Hidden = true
 	addACLSource(c, &o.aclSource)
 	cli.AddFormat(c, &o.format)
 	return c
@@ -111,9 +108,8 @@ func (o *aclsMatrixOptions) selection(env cli.Env, setup *aclsource.Setup) (audi
 }
 
 func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
-	asJSON := o.format == cli.FormatJSON
-	if o.report != "" && (asJSON || o.html) {
-		return cli.Usage("--report cannot be combined with --format json or --html: run the command once for each")
+	if o.report != "" && o.format == cli.FormatJSON {
+		return cli.Usage("--report cannot be combined with --format json: run the command once for each")
 	}
 	err := cmp.Or(cli.CheckNotInput("--report", o.report, []string{o.properties, o.Config}, o.files...), cli.CheckOutputPath("--report", o.report))
 	if err != nil {
@@ -150,7 +146,7 @@ func (o *aclsMatrixOptions) show(env cli.Env, s *aclsource.Setup, want audit.Wan
 	err = withProgress(env, "resources evaluated", func(tell func(done, of int)) (err error) {
 		options := audit.MatrixOptions{Want: want, Before44: !s.Version.Known, Progress: tell}
 		switch {
-		case o.html, o.report != "":
+		case o.report != "":
 			page, dependsOnVersion, err = matrixPage(s, options)
 		case asJSON:
 			cells, err = audit.MatrixWith(s.Policy(), options)
@@ -172,10 +168,6 @@ func (o *aclsMatrixOptions) show(env cli.Env, s *aclsource.Setup, want audit.Wan
 	}
 	if o.report != "" {
 		_, err = fmt.Fprintln(env.Stderr, "report:", textfmt.Printable(o.report))
-		return dependsOnVersion, err
-	}
-	if o.html {
-		_, err = env.Stdout.Write(page)
 		return dependsOnVersion, err
 	}
 	exceptions, err := overrideNotes(s, want)

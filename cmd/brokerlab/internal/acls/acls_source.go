@@ -63,15 +63,12 @@ func addBrokerSettings(c *cobra.Command, properties, service *string, overrides 
 		"or kafka-configs.sh output")
 	f.StringVar(service, "service", "", "the Compose service, Kafka resource or broker ID to read, by `name`, if the settings have several brokers")
 	f.StringArrayVar(overrides, "set", nil, "set a broker config, as `KEY=VALUE`, in place of the value in --properties; may be repeated")
-	cli.Alias(c, "set", "override", "")
 }
 
-// addACLFiles makes the arguments of c its ACL files. The hidden flag --acls names one, too.
+// addACLFiles makes the arguments of c its ACL files.
 func addACLFiles(c *cobra.Command, files *[]string) {
-	c.Flags().StringArrayVar(files, "acls", nil, "read the ACLs from this `file`, the same as an argument; may be repeated")
-	c.Flags().Lookup("acls").Hidden = true
 	c.Args = cobra.ArbitraryArgs
-	c.PreRun = func(_ *cobra.Command, args []string) { *files = append(*files, args...) }
+	c.PreRun = func(_ *cobra.Command, args []string) { *files = args }
 }
 
 // withExampleFiles puts the command that writes the example files, such as acls.txt, before the examples that read them.

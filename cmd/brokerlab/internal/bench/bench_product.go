@@ -37,7 +37,6 @@ func (o *benchProducts) addFlags(c *cobra.Command) {
 	f.StringArrayVar(&o.configs, "set", nil, "in a temporary lab: set a broker config, as `KEY=VALUE`; repeat a key to compare its values")
 	f.StringArrayVar(&o.heaps, "heap", nil,
 		"with --target kafka: the `SIZE` of its heap, such as 512m (default: KAFKA_HEAP_OPTS, or 1g); repeat it to compare sizes")
-	cli.Alias(c, "set", "config", "")
 }
 
 // products parses the values of --target, and caches the result. It rejects duplicates.

@@ -29,14 +29,14 @@ func TestRunsAreNamedByWhatDiffers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for line, want := range map[string][]string{
-		"--target kafka --heap 1g --set a=1 --set b=2":         {"kafka:4.4.0"},
-		"--target broker --set a=1 --set b=2 --set a=3":        {"a=1", "a=3"},
-		"--target kafka --heap 1g --heap 2g":                   {"heap=1g", "heap=2g"},
-		"--target broker --target kafka --heap 1g --heap 2g":   {"broker", "kafka:4.4.0 heap=1g", "kafka:4.4.0 heap=2g"},
-		"--target broker --target kafka --set a=1 --set a=2":   {"broker a=1", "broker a=2", "kafka:4.4.0 a=1", "kafka:4.4.0 a=2"},
-		"--target kafka:mine":                                  {"kafka:4.4.0"},
-		"--target kafka --target kafka:mine":                   {"kafka:4.4.0", "kafka:mine"},
-		"--target broker --set a.token=one --set a.token=once": {"a.token=[hidden]#1", "a.token=[hidden]#2"},
+		"--target kafka --heap 1g --set a=1 --set b=2":            {"kafka:4.4.0"},
+		"--target brokerlab --set a=1 --set b=2 --set a=3":        {"a=1", "a=3"},
+		"--target kafka --heap 1g --heap 2g":                      {"heap=1g", "heap=2g"},
+		"--target brokerlab --target kafka --heap 1g --heap 2g":   {"broker", "kafka:4.4.0 heap=1g", "kafka:4.4.0 heap=2g"},
+		"--target brokerlab --target kafka --set a=1 --set a=2":   {"broker a=1", "broker a=2", "kafka:4.4.0 a=1", "kafka:4.4.0 a=2"},
+		"--target kafka:mine":                                     {"kafka:4.4.0"},
+		"--target kafka --target kafka:mine":                      {"kafka:4.4.0", "kafka:mine"},
+		"--target brokerlab --set a.token=one --set a.token=once": {"a.token=[hidden]#1", "a.token=[hidden]#2"},
 	} {
 		o := parseProducts(t, line)
 		all, err := o.combine()
@@ -55,8 +55,8 @@ func TestRunsAreNamedByWhatDiffers(t *testing.T) {
 
 func TestEachHeapAndEachValueOfAConfigIsSavedInAFileOfItsOwn(t *testing.T) {
 	for line, want := range map[string][]string{
-		"--target kafka --heap 256m --heap 1g":          {"run-heap-256m.json", "run-heap-1g.json"},
-		"--target broker --set a=1 --set b=2 --set a=3": {"run-a-1.json", "run-a-3.json"},
+		"--target kafka --heap 256m --heap 1g":             {"run-heap-256m.json", "run-heap-1g.json"},
+		"--target brokerlab --set a=1 --set b=2 --set a=3": {"run-a-1.json", "run-a-3.json"},
 	} {
 		o := &benchOptions{benchProducts: parseProducts(t, line), save: "run.json"}
 		if got := o.variantFiles(); !slices.Equal(got, want) {
@@ -68,7 +68,7 @@ func TestEachHeapAndEachValueOfAConfigIsSavedInAFileOfItsOwn(t *testing.T) {
 func TestAHeapThatWouldNotBeMeasuredIsRefused(t *testing.T) {
 	for line, kafkaOpts := range map[string]string{
 		"--heap 512m":                           "",
-		"--target broker --heap 512m":           "",
+		"--target brokerlab --heap 512m":        "",
 		"--target kafka --heap 512MB":           "",
 		"--target kafka --heap=":                "",
 		"--target kafka --heap 1g --heap 1024m": "",

@@ -81,8 +81,6 @@ the run; 2 the run could not start.`,
 	f.DurationVar(&o.wait, "wait", time.Minute, "how long to wait for workers, and for the end of another run")
 	f.StringVar(&o.target, "brokers", "", "`host:port` of the brokers to connect to, separated by commas")
 	f.StringVar(&o.targetConfig, "brokers-config", "", "client.properties `file` with the clients' TLS and SASL settings; each worker needs its own for a login or a key store")
-	cli.Alias(c, "brokers", "target", "")
-	cli.Alias(c, "brokers-config", "target-config", "")
 	f.IntVar(&o.connections, "connections", 100, "total `number` of clients")
 	f.Float64Var(&o.rate, "rate", 0, "total `number` of connections to start per second; 0: as fast as possible, which can overflow the accept queue (socket.listen.backlog.size, 50)")
 	f.DurationVar(&o.hold, "hold", 10*time.Second, "how long to hold the clients after all have connected")

@@ -53,7 +53,7 @@ func RefuseRepeatedInputs(root *cobra.Command) {
 
 func watchInputs(c *cobra.Command) {
 	watch := func(f *pflag.Flag) {
-		if _, done := f.Value.(*singleValue); !done && CurrentName(f) == f.Name && namesInput(f) {
+		if _, done := f.Value.(*singleValue); !done && namesInput(f) {
 			f.Value = &singleValue{Value: f.Value}
 		}
 	}

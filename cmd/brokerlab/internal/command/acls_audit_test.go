@@ -38,24 +38,23 @@ func TestACLToolsExitWithDocumentedStatusAndFitATerminal(t *testing.T) {
 		{"diff " + hosts + " " + wider + " --format json", 1, `"witness": "10.0.0.4"`},
 		{"diff " + hosts, 2, ""},
 		{"diff " + hosts + " " + dir + "/none", 2, ""},
-		{"lint --acls " + hosts, 0, "10.0.0.0/30"},
-		{"lint --acls " + hosts, 0, "1: ALLOW User:a"},
-		{"lint --acls " + folded + " --acls " + hosts, 1, "hosts.jsonl:1: ALLOW User:a"},
-		{"lint --acls " + folded + " --acls " + hosts + " --format json", 1, `hosts.jsonl",`},
-		{"lint --kafka-version 4.4 --acls " + folded, 0, "Findings: 0 in 1 ACL."},
-		{"lint --acls " + folded + " --dual-stack --format json", 1, `"code": "one-family"`},
-		{"fold --kafka-version 4.4 --acls " + hosts + " --to jsonl", 0, `"host":"10.0.0.0/30"`},
-		{"fold --kafka-version 4.4 --acls " + hosts + " --format json", 0, `"boundaryAddresses":`},
+		{"lint " + hosts, 0, "10.0.0.0/30"},
+		{"lint " + hosts, 0, "1: ALLOW User:a"},
+		{"lint " + folded + " " + hosts, 1, "hosts.jsonl:1: ALLOW User:a"},
+		{"lint " + folded + " " + hosts + " --format json", 1, `hosts.jsonl",`},
+		{"lint --kafka-version 4.4 " + folded, 0, "Findings: 0 in 1 ACL."},
+		{"lint " + folded + " --dual-stack --format json", 1, `"code": "one-family"`},
+		{"fold --kafka-version 4.4 " + hosts + " --to jsonl", 0, `"host":"10.0.0.0/30"`},
+		{"fold --kafka-version 4.4 " + hosts + " --format json", 0, `"boundaryAddresses":`},
 		// the kafka-acls format cannot represent a name with an escape character
-		{"fold --kafka-version 4.4 --acls " + hosts + " --to kafka-acls", 2, ""},
-		{"expand --acls " + folded + " --to jsonl", 0, `"host":"10.0.0.3"`},
-		{"expand --acls " + folded + " --to jsonl --limit 3", 2, ""},
-		{"matrix --kafka-version 4.4 --acls " + folded, 0, "READ, DESCRIBE"},
-		{"matrix --kafka-version 4.4 --acls " + folded + " --html", 0, ">10.0.0.0/30</th>"},
-		{"matrix --acls " + folded + " --topic t --group g", 2, ""},
+		{"fold --kafka-version 4.4 " + hosts + " --to kafka-acls", 2, ""},
+		{"expand " + folded + " --to jsonl", 0, `"host":"10.0.0.3"`},
+		{"expand " + folded + " --to jsonl --limit 3", 2, ""},
+		{"matrix --kafka-version 4.4 " + folded, 0, "READ, DESCRIBE"},
+		{"matrix " + folded + " --topic t --group g", 2, ""},
 	} {
 		got := run(t, append([]string{"brokerlab", "acls"}, strings.Fields(test.line)...)...)
-		forPrograms := strings.Contains(test.line, " --format json") || strings.Contains(test.line, " --html") || strings.Contains(test.line, " --to ")
+		forPrograms := strings.Contains(test.line, " --format json") || strings.Contains(test.line, " --to ")
 		contains := containsWrapped
 		if forPrograms {
 			contains = strings.Contains

@@ -20,7 +20,7 @@ func TestExplainAndMatrixReportThatAllOnTheClusterCanDeleteADeniedTopic(t *testi
 	const exception = "Exception for User:tool: DELETE on the cluster"
 	expectACLs(t, "matrix "+file, 0, "CREATE, DELETE, ALTER", exception)
 	expectACLs(t, "matrix "+file+" --topic payroll --format json", 0, exception)
-	expectACLs(t, "matrix "+file+" --topic payroll --html", 0, exception)
+	expectPage(t, "matrix "+file+" --topic payroll", 0, exception)
 	expectACLs(t, "matrix "+file+" --group payroll", 0, "!Exception")
 	expectACLs(t, "matrix "+file+" --principal User:ann", 0, "!Exception")
 }

@@ -44,7 +44,24 @@ func containsWrapped(output, text string) bool {
 // contain each of the texts, ignoring line breaks. A text with the prefix "!" must be absent instead.
 func expectACLs(t *testing.T, line string, code int, texts ...string) commandResult {
 	t.Helper()
-	got := run(t, append([]string{"brokerlab", "acls"}, strings.Fields(line)...)...)
+	return expectResult(t, line, run(t, append([]string{"brokerlab", "acls"}, strings.Fields(line)...)...), code, texts)
+}
+
+// expectPage is like expectACLs, with the page of --report in place of the output.
+func expectPage(t *testing.T, line string, code int, texts ...string) commandResult {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "page.html")
+	got := run(t, append([]string{"brokerlab", "acls"}, strings.Fields(line+" --report "+path)...)...)
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatalf("acls %s = %+v, and no page: %v", line, got, err)
+	}
+	got.out = string(page)
+	return expectResult(t, line, got, code, texts)
+}
+
+func expectResult(t *testing.T, line string, got commandResult, code int, texts []string) commandResult {
+	t.Helper()
 	if got.code != code {
 		t.Errorf("acls %s = exit %d, want %d:\n%s%s", line, got.code, code, got.out, got.errout)
 	}
@@ -69,7 +86,7 @@ func mirroredTopics() []string {
 
 func TestAMatrixListsTheGrantsAndOneLineForTheRest(t *testing.T) {
 	t.Parallel()
-	matrix := "matrix --acls " + writeReadACLs(t, mirroredTopics()...)
+	matrix := "matrix " + writeReadACLs(t, mirroredTopics()...)
 	want := "User:u5 on TOPIC t105, t5\n  READ, DESCRIBE\n      from every IPv4 address, every IPv6 address\nEverything else is denied to User:u5.\n"
 	if got := expectACLs(t, matrix+" --principal User:u5 --set allow.everyone.if.no.acl.found=false", 0); got.out != want {
 		t.Errorf("the matrix of one principal is\n%s\nwant\n%s", got.out, want)
@@ -78,7 +95,7 @@ func TestAMatrixListsTheGrantsAndOneLineForTheRest(t *testing.T) {
 	expectACLs(t, matrix+" --principal User:mirror", 0, "on TOPIC * READ, DESCRIBE", "on TOPIC t7 DESCRIBE", "most specific", "!t8")
 	expectACLs(t, matrix+" --principal User:x --topic t1", 0, "User:x may do nothing on TOPIC t1.")
 	expectACLs(t, matrix+" --principal User:x --super-users User:x", 0, "User:x is a super user", "!denied", "!nothing")
-	if n := strings.Count(expectACLs(t, matrix+" --html", 0).out, "<tr data-name="); n != 208 {
+	if n := strings.Count(expectPage(t, matrix, 0).out, "<tr data-name="); n != 208 {
 		t.Errorf("the page has %d rows, want one for each of 202 ACLs and 6 for anybody else", n)
 	}
 	var rows []struct{ Allowed []string }
@@ -89,9 +106,14 @@ func TestAMatrixListsTheGrantsAndOneLineForTheRest(t *testing.T) {
 
 func TestMatrixQuotesAndEscapesNames(t *testing.T) {
 	t.Parallel()
-	matrix := "matrix --acls " + writeReadACLs(t, "ALLOW User:<b> <img> *", "ALLOW User:<b> a* *", "ALLOW User:<b> c,d *")
+	matrix := "matrix " + writeReadACLs(t, "ALLOW User:<b> <img> *", "ALLOW User:<b> a* *", "ALLOW User:<b> c,d *")
 	expectACLs(t, matrix, 0, `TOPIC <img>, "a*", "c,d"`)
-	expectACLs(t, matrix+" --html", 0, "&lt;img&gt;", "!<img>", "!User:<b>")
+	expectPage(t, matrix, 0, "&lt;img&gt;", "!<img>", "!User:<b>")
+}
+
+func TestAMatrixPageHasAColumnForARange(t *testing.T) {
+	t.Parallel()
+	expectPage(t, "matrix --kafka-version 4.4 "+writeReadACLs(t, "ALLOW User:a t 10.0.0.0/30"), 0, ">10.0.0.0/30</th>")
 }
 
 func TestDiffGroupsChangesByDecidingACL(t *testing.T) {
@@ -111,7 +133,7 @@ func TestEmptyFilesAreNotReportedAsEqual(t *testing.T) {
 	expectACLs(t, "diff --upgrade "+empty, 2, "nothing was compared")
 	expectACLs(t, "diff - -", 2, "only one of the two")
 	expectACLs(t, "diff "+writeReadACLs(t, "DENY User:a t *")+" "+empty+" --set allow.everyone.if.no.acl.found=false", 0, "has no ACLs")
-	expectACLs(t, "export --to jsonl --acls "+empty, 0, "has no ACLs")
+	expectACLs(t, "export --to jsonl "+empty, 0, "has no ACLs")
 }
 
 func TestAnInputWithoutACLsDoesNotEraseAnExport(t *testing.T) {
@@ -126,9 +148,9 @@ func TestAnInputWithoutACLsDoesNotEraseAnExport(t *testing.T) {
 
 func TestAMatrixHonoursTheKafkaVersion(t *testing.T) {
 	t.Parallel()
-	matrix := "matrix --allow-everyone --topic t --acls " + writeReadACLs(t, "ALLOW User:a t 10.0.0.0/8", "ALLOW User:b t 10.0.0.1")
+	matrix := "matrix --allow-everyone --topic t " + writeReadACLs(t, "ALLOW User:a t 10.0.0.0/8", "ALLOW User:b t 10.0.0.1")
 	expectACLs(t, matrix, 2, "from 10.0.0.0/8 before Kafka 4.4: nothing User:b", "--kafka-version")
-	expectACLs(t, matrix+" --html", 2, "DESCRIBE (#1)</i><small>allowed before Kafka 4.4: nothing", "DESCRIBE (#2)</i></button>", "Kafka 4.4 is assumed")
+	expectPage(t, matrix, 2, "DESCRIBE (#1)</i><small>allowed before Kafka 4.4: nothing", "DESCRIBE (#2)</i></button>", "Kafka 4.4 is assumed")
 	expectACLs(t, matrix+" --format json", 2, `"known": false`, `"before44": [ { "from": [ "10.0.0.0/8" ], "allowed": [] } ]`)
 	expectACLs(t, matrix+" --principal User:b", 0, "!4.4")
 	expectACLs(t, matrix+" --kafka-version 4.4", 0, "from 10.0.0.0/8", "Kafka 4.4 (from --kafka-version)", "!before")
@@ -157,11 +179,11 @@ func TestADiffHonoursTheKafkaVersion(t *testing.T) {
 
 func TestExportPrintsAdviceForStrimziAndSpreadsheets(t *testing.T) {
 	t.Parallel()
-	export := "export --acls " + writeReadACLs(t, "ALLOW User:ann =1+1 *") + " " + noKafkaUsers(t)
+	export := "export " + writeReadACLs(t, "ALLOW User:ann =1+1 *") + " " + noKafkaUsers(t)
 	expectACLs(t, export+" --to strimzi", 0, "kafka.strimzi.io/v1beta2", "use --strimzi-api-version v1", "--strimzi-cluster NAME")
 	expectACLs(t, export+" --to strimzi --strimzi-api-version v1 --strimzi-cluster main", 0, "kafka.strimzi.io/v1 kind", `strimzi.io/cluster: "main"`, "!use --strimzi-api-version", "!--strimzi-cluster NAME")
 	expectACLs(t, export+" --to strimzi --strimzi-api-version v2", 2, "one of v1, v1beta2")
 	expectACLs(t, export+" --to jsonl --strimzi-cluster main", 2, "need --to strimzi")
 	expectACLs(t, export+" --to ksm-csv", 1, "jsonl", "!KafkaPrincipal")
-	expectACLs(t, "export --to strimzi --acls "+writeReadACLs(t, "ALLOW User:ann t *", "ALLOW User:CN=ann t *"), 1, "cannot keep both", "!apiVersion")
+	expectACLs(t, "export --to strimzi "+writeReadACLs(t, "ALLOW User:ann t *", "ALLOW User:CN=ann t *"), 1, "cannot keep both", "!apiVersion")
 }

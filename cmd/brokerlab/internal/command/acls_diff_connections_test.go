@@ -49,7 +49,7 @@ func TestADiffNamesTheClientsThatLoseAPermission(t *testing.T) {
 		`"resourceName": "t", "denied": [ "READ", "DESCRIBE" ]`)
 	expectACLs(t, "diff --upgrade "+writeReadACLs(t, "ALLOW User:b t *", "DENY User:b t 10.2.0.0/16")+" --connections "+file, 1, "loses READ on TOPIC t by DENY")
 	first := "diff " + writeReadACLs(t) + " " + writeReadACLs(t, "ALLOW User:a t *") + " --connections " + file
-	expectACLs(t, first+" --override allow.everyone.if.no.acl.found=true", 1, "User:b: 1 connection", "5 of 5 checked")
+	expectACLs(t, first+" --set allow.everyone.if.no.acl.found=true", 1, "User:b: 1 connection", "5 of 5 checked")
 }
 
 func TestADiffThatProvesNothingAboutTheClientsDoesNotPass(t *testing.T) {
@@ -98,7 +98,7 @@ func TestCIDRACLsThatTheClusterRefusesDoNotPass(t *testing.T) {
 	clients := " --connections " + writeSnapshotFile(t, "", "User:a 10.1.0.5 kgo")
 	live := func(metadataVersion string) string {
 		flag := " --bootstrap-server " + brokerWithAuthorizer(t, metadataVersion)
-		expectACLs(t, "import --yes --acls "+old+flag, 0)
+		expectACLs(t, "import --yes "+old+flag, 0)
 		return flag
 	}
 	on43 := live("4.3")
@@ -113,11 +113,11 @@ func TestALossWithAllowEveryoneDoesNotPassUntilTheSettingIsGiven(t *testing.T) {
 	t.Parallel()
 	diff := "diff " + writeReadACLs(t, "ALLOW User:a t *") + " " + writeReadACLs(t, "ALLOW User:a t *", "ALLOW User:b new *") +
 		" --connections " + writeSnapshotFile(t, "", "User:a 10.1.0.5 kgo")
-	for _, flags := range []string{"", " --super-users User:root", " --override super.users=User:root"} {
+	for _, flags := range []string{"", " --super-users User:root", " --set super.users=User:root"} {
 		expectACLs(t, diff+flags, 2, "with allow.everyone.if.no.acl.found=true, 1 connection would lose a permission", "--allow-everyone")
 	}
 	expectACLs(t, diff+" --allow-everyone", 1, "on TOPIC new")
-	expectACLs(t, diff+" --override allow.everyone.if.no.acl.found=false", 0, "PASSED", "!allow.everyone")
+	expectACLs(t, diff+" --set allow.everyone.if.no.acl.found=false", 0, "PASSED", "!allow.everyone")
 }
 
 func TestALinkLocalClientIsNotCheckedWhereItsZoneDecides(t *testing.T) {

@@ -78,7 +78,7 @@ func TestExplainBatchKeepsOrderAndReportsErrorsByLine(t *testing.T) {
 	if err := os.WriteFile(bad, []byte("principal,host,operation,resourceType,resourceName\nx,y,Read,Topic,t\nUser:a,::1,Eat,Topic,t\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	code, _, errs = runBrokerlab(t, "acls", "explain", "--acls", aclExamplesDir+"acls.txt", "--batch", bad)
+	code, _, errs = runBrokerlab(t, "acls", "explain", aclExamplesDir+"acls.txt", "--batch", bad)
 	if code != 2 || !strings.Contains(errs, bad+":2: ") || !strings.Contains(errs, bad+":3: ") {
 		t.Errorf("explain --batch of bad rows = %d, %s, want 2 and both lines", code, errs)
 	}
@@ -91,10 +91,10 @@ func TestControlCharactersInACLsAreEscaped(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, args := range [][]string{
-		{"acls", "explain", "--acls", rules, "--principal", "User:x", "--host", "::1", "--operation", "Read", "--topic", "t"},
-		{"acls", "explain", "--acls", rules, "--principal", "User:x", "--host", "::1", "--operation", "Read", "--topic", "t", "--format", "json"},
-		{"acls", "export", "--acls", rules, "--to", "jsonl"},
-		{"acls", "export", "--acls", rules, "--to", "kafka-acls"},
+		{"acls", "explain", rules, "--principal", "User:x", "--host", "::1", "--operation", "Read", "--topic", "t"},
+		{"acls", "explain", rules, "--principal", "User:x", "--host", "::1", "--operation", "Read", "--topic", "t", "--format", "json"},
+		{"acls", "export", rules, "--to", "jsonl"},
+		{"acls", "export", rules, "--to", "kafka-acls"},
 	} {
 		if _, out, errs := runBrokerlab(t, args...); strings.ContainsAny(out+errs, "\x1b\u009b") {
 			t.Errorf("%v prints a control character: %q", args, out+errs)
@@ -106,14 +106,14 @@ func TestACLsSurviveImportAndExportThroughACluster(t *testing.T) {
 	t.Parallel()
 	b := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"})
 	server := b.Addr("PLAINTEXT").String()
-	code, out, errs := runBrokerlab(t, "acls", "import", "--bootstrap-server", server, "--acls", aclExamplesDir+"acls.txt")
+	code, out, errs := runBrokerlab(t, "acls", "import", "--bootstrap-server", server, aclExamplesDir+"acls.txt")
 	if code != 0 || !strings.Contains(out, "14 to create, 0 already present") {
 		t.Fatalf("import without --yes = %d, %s%s", code, out, errs)
 	}
 	if _, out, _ = runBrokerlab(t, "acls", "export", "--bootstrap-server", server, "--to", "jsonl"); out != "" {
 		t.Errorf("a preview created %s", out)
 	}
-	if code, out, errs = runBrokerlab(t, "acls", "import", "--bootstrap-server", server, "--acls", aclExamplesDir+"acls.txt", "--yes"); code != 0 || !strings.Contains(out, "14 created") {
+	if code, out, errs = runBrokerlab(t, "acls", "import", "--bootstrap-server", server, aclExamplesDir+"acls.txt", "--yes"); code != 0 || !strings.Contains(out, "14 created") {
 		t.Fatalf("import --yes = %d, %s%s", code, out, errs)
 	}
 	copied := filepath.Join(t.TempDir(), "copy.csv")
@@ -124,7 +124,7 @@ func TestACLsSurviveImportAndExportThroughACluster(t *testing.T) {
 	if err != nil || len(entries) != 14 {
 		t.Errorf("%d rules came back, %v, want 14", len(entries), err)
 	}
-	if code, out, errs = runBrokerlab(t, "acls", "import", "--bootstrap-server", server, "--acls", copied, "--yes"); code != 0 || !strings.Contains(out, "0 created, 14 already present") {
+	if code, out, errs = runBrokerlab(t, "acls", "import", "--bootstrap-server", server, copied, "--yes"); code != 0 || !strings.Contains(out, "0 created, 14 already present") {
 		t.Errorf("import of an export = %d, %s%s", code, out, errs)
 	}
 	code, out, errs = runBrokerlab(t, "acls", "explain", "--bootstrap-server", server, "--principal", "User:bob", "--host", "10.20.0.17", "--operation", "Describe", "--topic", "orders")

@@ -28,7 +28,7 @@ func denyHostBothWays(t *testing.T, server, host string) map[string]commandResul
 	}
 	return map[string]commandResult{
 		"--add":  run(t, "kafka-acls.sh", "--bootstrap-server", server, "--add", "--topic", "a", "--deny-principal", "User:a", "--deny-host", host),
-		"import": run(t, "brokerlab", "acls", "import", "--bootstrap-server", server, "--acls", file, "--yes"),
+		"import": run(t, "brokerlab", "acls", "import", "--bootstrap-server", server, file, "--yes"),
 	}
 }
 

@@ -47,7 +47,7 @@ func TestLongACLToolsAgreeWithKafkaAcrossAnUpgrade(t *testing.T) {
 
 	kafka.Start(properties...)
 	agree(map[string]bool{"other": true})
-	checkACLCommand(t, "import --yes --acls "+file+live, 0, "match nobody on Kafka 4.3", "4 created")
+	checkACLCommand(t, "import --yes "+file+live, 0, "match nobody on Kafka 4.3", "4 created")
 	agree(map[string]bool{"denied": true, "allowed": false, "elsewhere": false, "other": true})
 	checkACLCommand(t, "lint"+live, 1, "Findings: 3 in 4 ACLs")
 	checkACLCommand(t, "fold"+live, 2, "match nobody")
@@ -60,16 +60,16 @@ func TestLongACLToolsAgreeWithKafkaAcrossAnUpgrade(t *testing.T) {
 	agree(upgraded)
 	checkACLCommand(t, "lint"+live, 0, "Checked for Kafka 4.4 (from the cluster")
 	more := fileOfLines(t, "more.csv", aclCSVHeader, "User:a,Topic,LITERAL,t,Read,Allow,10.0.0.0/8")
-	checkACLCommand(t, "import --yes --acls "+more+live, 1, "cannot be created at metadata.version 4.3-IV0", "1 refused")
+	checkACLCommand(t, "import --yes "+more+live, 1, "cannot be created at metadata.version 4.3-IV0", "1 refused")
 
 	if code, out, errs := runBrokerlab(t, "features", "--bootstrap-server", server, "upgrade", "--metadata", "4.4"); code != 0 {
 		t.Fatalf("upgrade metadata.version: %s%s", out, errs)
 	}
 	gomega.NewWithT(t).Eventually(func() string {
-		_, _, errs := runBrokerlab(t, "acls", "import", "--acls", more, "--bootstrap-server", server)
+		_, _, errs := runBrokerlab(t, "acls", "import", more, "--bootstrap-server", server)
 		return errs
 	}).WithTimeout(time.Minute).Should(gomega.BeEmpty())
-	checkACLCommand(t, "import --yes --acls "+more+live, 0, "1 created", "!warning")
+	checkACLCommand(t, "import --yes "+more+live, 0, "1 created", "!warning")
 	agree(upgraded)
 }
 

@@ -54,7 +54,7 @@ func cidrDenyFile(t *testing.T) string {
 
 func TestExplainNamesTheVersionWhenACIDRHostDecides(t *testing.T) {
 	t.Parallel()
-	explain := "explain --acls " + cidrDenyFile(t) + " --principal User:bob --operation Write --topic orders --host "
+	explain := "explain " + cidrDenyFile(t) + " --principal User:bob --operation Write --topic orders --host "
 	old := fileOfLines(t, "server.properties", "inter.broker.protocol.version=3.7")
 	checkACLCommand(t, explain+"10.20.99.1", 2, "DENIED", "--kafka-version", "before 4.4 ALLOWED by ALLOW User:bob from *")
 	checkACLCommand(t, explain+"10.20.99.1 --kafka-version 4.4", 1, "Kafka 4.4 (from --kafka-version)", "!before 4.4")
@@ -69,7 +69,7 @@ func TestExplainNamesTheVersionWhenACIDRHostDecides(t *testing.T) {
 
 func TestExplainBatchUsesEachRowsListener(t *testing.T) {
 	t.Parallel()
-	explain := "explain --acls " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:ann,Topic,LITERAL,t,Read,Allow,*") + " --properties " +
+	explain := "explain " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:ann,Topic,LITERAL,t,Read,Allow,*") + " --properties " +
 		fileOfLines(t, "server.properties", "listeners=A://:1,B://:2", "listener.security.protocol.map=A:SSL,B:SSL",
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 			"listener.name.a.ssl.client.auth=required", "listener.name.a.ssl.principal.mapping.rules=RULE:^CN=([^,]*).*$/$1/") + " --batch "
@@ -94,7 +94,7 @@ func TestExplainBatchUsesEachRowsListener(t *testing.T) {
 
 func TestExplainDoesNotGuessAProvidersValue(t *testing.T) {
 	t.Parallel()
-	explain := "explain --acls " + cidrDenyFile(t) + " --principal User:alice --host ::1 --operation Write --topic orders --properties " +
+	explain := "explain " + cidrDenyFile(t) + " --principal User:alice --host ::1 --operation Write --topic orders --properties " +
 		fileOfLines(t, "server.properties", "super.users=User:${env:BOSS}")
 	checkACLCommand(t, explain, 2, "--set super.users=")
 	checkACLCommand(t, explain+" --set super.users=User:alice", 0, "SuperUser")
@@ -102,7 +102,7 @@ func TestExplainDoesNotGuessAProvidersValue(t *testing.T) {
 
 func TestLintFailsForCIDRHostsBeforeKafka44(t *testing.T) {
 	t.Parallel()
-	lint := "lint --acls " + cidrDenyFile(t)
+	lint := "lint " + cidrDenyFile(t)
 	checkACLCommand(t, lint, 2, "--kafka-version")
 	checkACLCommand(t, lint+" --kafka-version 4.4", 0)
 	checkACLCommand(t, lint+" --format json", 2, "[]", "--kafka-version")
@@ -111,7 +111,7 @@ func TestLintFailsForCIDRHostsBeforeKafka44(t *testing.T) {
 
 func TestLintRemarkDoesNotFail(t *testing.T) {
 	t.Parallel()
-	lint := "lint --acls " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:a,Topic,LITERAL,t,Write,Allow,*", "User:a,Topic,LITERAL,t,Describe,Allow,*")
+	lint := "lint " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:a,Topic,LITERAL,t,Write,Allow,*", "User:a,Topic,LITERAL,t,Describe,Allow,*")
 	checkACLCommand(t, lint, 0, "remark", "Findings: 0 in 2 ACLs.", "!remove it")
 	checkACLCommand(t, lint+" --format json", 0, `"remark": true`)
 }
@@ -123,7 +123,7 @@ func TestLintTextShowsAFewFindingsOfEachKind(t *testing.T) {
 	for i := range n {
 		lines = append(lines, fmt.Sprintf("User:u%d,Topic,LITERAL,t,Write,Allow,10.0.0.0/8", i))
 	}
-	lint := "lint --kafka-version 3.9 --acls " + fileOfLines(t, "acls.csv", append(lines, "User:a,Topic,LITERAL,t,Write,Allow,localhost")...)
+	lint := "lint --kafka-version 3.9 " + fileOfLines(t, "acls.csv", append(lines, "User:a,Topic,LITERAL,t,Write,Allow,localhost")...)
 	checkACLCommand(t, lint, 1, "User:u9 ", "!User:u10 ", "localhost", "1 host-name, 5000 range-inactive", "the other 4990")
 	for _, flags := range []string{" --all", " --format json"} {
 		if _, out, _ := runBrokerlab(t, strings.Fields("acls "+lint+flags)...); strings.Count(out, "range-inactive") != n {
@@ -134,11 +134,11 @@ func TestLintTextShowsAFewFindingsOfEachKind(t *testing.T) {
 
 func TestFoldAndExpandClaimEqualityOnlyWhereItHolds(t *testing.T) {
 	t.Parallel()
-	fold := "fold --to jsonl --acls " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:a,Topic,LITERAL,t,Read,Deny,10.0.0.0", "User:a,Topic,LITERAL,t,Read,Deny,10.0.0.1")
+	fold := "fold --to jsonl " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:a,Topic,LITERAL,t,Read,Deny,10.0.0.0", "User:a,Topic,LITERAL,t,Read,Deny,10.0.0.1")
 	checkACLCommand(t, fold+" --kafka-version 3.9.1", 2, "match nobody", "!equal", "!10.0.0.0/31")
 	checkACLCommand(t, fold, 2, "!10.0.0.0/31", "--kafka-version")
 	checkACLCommand(t, fold+" --kafka-version 4.4", 0, "10.0.0.0/31", "equal", "!warning")
-	checkACLCommand(t, "expand --to jsonl --kafka-version 4.3 --acls "+cidrDenyFile(t), 0, "10.20.99.255", "on Kafka 4.4 only", "changes the decisions")
+	checkACLCommand(t, "expand --to jsonl --kafka-version 4.3 "+cidrDenyFile(t), 0, "10.20.99.255", "on Kafka 4.4 only", "changes the decisions")
 }
 
 func TestImportRefusesARangeThatTheClusterCannotMatch(t *testing.T) {
@@ -148,13 +148,13 @@ func TestImportRefusesARangeThatTheClusterCannotMatch(t *testing.T) {
 			NodeID: 1, MaxMetadataVersion: level, Keys: []int16{int16(kmsg.DescribeACLs)},
 			Handle: func(r kmsg.Request) kmsg.Response { return r.ResponseKind() },
 		}).Addr(0)
-		checkACLCommand(t, "import --bootstrap-server "+server+" --acls "+cidrDenyFile(t), status, "!warning")
+		checkACLCommand(t, "import --bootstrap-server "+server+" "+cidrDenyFile(t), status, "!warning")
 	}
 	server := admintest.Real(t, []string{
 		"listeners=PLAINTEXT://127.0.0.1:0", "metadata.version=4.3", "super.users=User:ANONYMOUS",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
 	}).Addr("PLAINTEXT").String()
-	checkACLCommand(t, "import --bootstrap-server "+server+" --yes --acls "+cidrDenyFile(t), 2, "metadata.version 4.3-IV0")
+	checkACLCommand(t, "import --bootstrap-server "+server+" --yes "+cidrDenyFile(t), 2, "metadata.version 4.3-IV0")
 	invalid := fileOfLines(t, "acls.csv", aclCSVHeader, "User:bob,Topic,LITERAL,t,Write,Allow,*", "User:bob,Topic,LITERAL,t,Write,Deny,10.0.0.0/33")
 	checkACLCommand(t, "import --yes --bootstrap-server "+server+" "+invalid, 2, "acls.csv:3")
 	checkACLCommand(t, "export --to jsonl --bootstrap-server "+server, 0, "!User:bob")

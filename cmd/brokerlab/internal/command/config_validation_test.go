@@ -57,7 +57,7 @@ func TestABadConfigValueIsRefusedBeforeAnythingIsBuilt(t *testing.T) {
 	}{
 		{[]string{"lab", "validate", file}, file + ":2"},
 		{[]string{"lab", "up", file}, file + ":2"},
-		{[]string{"bench", "connections", "--target", "broker", "--set", "max.connections=many"}, "--set"},
+		{[]string{"bench", "connections", "--target", "brokerlab", "--set", "max.connections=many"}, "--set"},
 	} {
 		code, _, errs := runWithStdin(t, "", c.args...)
 		if code != 2 || !strings.Contains(errs, c.where+": max.connections: many: Not a number") {
@@ -86,12 +86,12 @@ func TestToolsReadEveryConfigFormatAndIgnoreTheLocalEnvironment(t *testing.T) {
 		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		args := append(strings.Fields("acls explain --acls - --host 10.0.0.1 --operation Write --topic orders "+c.flag), "--principal", "User:"+c.who, "--properties", file)
+		args := append(strings.Fields("acls explain - --host 10.0.0.1 --operation Write --topic orders "+c.flag), "--principal", "User:"+c.who, "--properties", file)
 		if _, out, errs := runWithStdin(t, acls, args...); !strings.Contains(out+errs, c.want) {
 			t.Errorf("%q %s: %s%s, want %s", c.text, c.flag, out, errs, c.want)
 		}
 	}
-	if _, out, errs := runWithStdin(t, acls, "lab", "init", "--from-acls", "-", "--properties", file, "--service", "a"); !strings.Contains(out, "User:bob;") {
+	if _, out, errs := runWithStdin(t, acls, "lab", "init", "--acls", "-", "--properties", file, "--service", "a"); !strings.Contains(out, "User:bob;") {
 		t.Errorf("lab init = %s%s, want the super user of service a", out, errs)
 	}
 	lab, _ := writeLabFile(t, "nodes: {x: {kind: broker, config-file: "+file+", config-service: b}}")
@@ -106,7 +106,7 @@ func TestBrokerRefusesAFileOfAnotherKind(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The bad override keeps a broker from starting if the file is ever accepted.
-	code, _, errs := runWithStdin(t, "", "broker", "-c", file, "-o", "num.io.threads=0")
+	code, _, errs := runWithStdin(t, "", "broker", "--properties", file, "--set", "num.io.threads=0")
 	if code != 2 || !strings.Contains(errs, "it seems to be an environment file") {
 		t.Errorf("broker = %d, %s, want 2 and the kind of the file", code, errs)
 	}

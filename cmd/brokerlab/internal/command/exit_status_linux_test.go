@@ -9,17 +9,17 @@ import (
 func TestExitStatusesAreThoseThatTheHelpStates(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]int{ // without root or without the lab
-		"lab inspect absent":                             1,
-		"lab cut absent office node":                     1,
-		"lab link absent office":                         1,
-		"lab restart absent node --home /absent":         1,
-		"lab restart absent node --kafka-version 4":      2,
-		"lab restart absent node --version 4.4 --home x": 2,
-		"limits show --lab absent":                       1,
-		"limits size --memory 1GiB --lab absent":         1,
-		"bench connections --lab absent":                 1,
-		"cluster show --lab absent":                      2,
-		"lab exec absent office -- true":                 126,
+		"lab inspect absent":                                   1,
+		"lab cut absent office node":                           1,
+		"lab link absent office":                               1,
+		"lab restart absent node --home /absent":               1,
+		"lab restart absent node --kafka-version 4":            2,
+		"lab restart absent node --kafka-version 4.4 --home x": 2,
+		"limits show --lab absent":                             1,
+		"limits size --memory 1GiB --lab absent":               1,
+		"bench connections --lab absent":                       1,
+		"cluster show --lab absent":                            2,
+		"lab exec absent office -- true":                       126,
 	} {
 		if got := run(t, strings.Fields("brokerlab "+line)...); got.code != want || got.errout == "" {
 			t.Errorf("brokerlab %s = exit %d %q, want %d and a reason", line, got.code, got.errout, want)
@@ -47,7 +47,7 @@ func TestACLFilesAreArgumentsAndAreNamedByLine(t *testing.T) {
 	}{
 		{"lab init --example acls", 0, "acls lint acls.txt"},
 		{"acls lint acls.txt", 1, bob},
-		{"acls lint --acls acls.txt", 1, bob},
+		{"acls lint acls.txt", 1, bob},
 		{"acls lint acls.txt absent.txt", 2, "absent.txt"},
 		{"lab init --acls acls.txt", 2, "--kafka-version"},
 		{"lab init --acls acls.txt --kafka-version 4.4", 0, "Assumed: SASL_SSL with passwords"},

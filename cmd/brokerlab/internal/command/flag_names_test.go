@@ -51,64 +51,29 @@ func TestEachInputHasOneSpelling(t *testing.T) {
 				case named:
 					t.Errorf("%s --%s: the help %q does not match %s", c.CommandPath(), f.Name, f.Usage, rule.usage)
 				case described, regexp.MustCompile("^(" + rule.otherNames + ")$").MatchString(f.Name):
-					t.Errorf("%s --%s: call it --%s, and keep a released name with cli.Alias", c.CommandPath(), f.Name, rule.name)
+					t.Errorf("%s --%s: call it --%s", c.CommandPath(), f.Name, rule.name)
 				}
 			}
 		})
-		if f := c.Flags().Lookup("acls"); f != nil && f.Hidden && !strings.Contains(c.Use, "FILE") {
-			t.Errorf("%s takes neither --acls nor a FILE", c.CommandPath())
-		}
 	}
 	if len(seen) != len(rules) {
 		t.Errorf("flags by rule = %v, want some for each of %d rules", seen, len(rules))
 	}
 }
 
-func TestHelpUsesNoHiddenSpelling(t *testing.T) {
+func TestOnlyTheFlagsOfHelperProcessesAreHidden(t *testing.T) {
 	t.Parallel()
-	root := newRoot(cli.Env{}, "brokerlab")
-	check := func(where string, c *cobra.Command, text string) {
-		c.Flags().VisitAll(func(f *pflag.Flag) {
-			spelling := "--" + f.Name
-			if f.Shorthand != "" {
-				spelling += "|-" + f.Shorthand
-			}
-			if old := regexp.MustCompile(`(^|\s)(` + spelling + `|--target broker)($|[^\w-])`).FindString(text); f.Hidden && old != "" {
-				t.Errorf("the help of %s has the old spelling %q of %s", where, old, c.CommandPath())
+	var hidden []string
+	for _, c := range ownCommands(newRoot(cli.Env{}, "brokerlab")) {
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if f.Hidden {
+				hidden = append(hidden, c.Name()+" --"+f.Name)
 			}
 		})
 	}
-	for _, c := range ownCommands(root) {
-		check(c.CommandPath(), c, c.Use+"\n"+c.Long+"\n"+c.LocalFlags().FlagUsages())
-		for _, m := range regexp.MustCompile(`brokerlab ([^|\n]*)`).FindAllStringSubmatch(strings.ReplaceAll(c.Example, "\\\n", ""), -1) {
-			if used, _, err := root.Find(strings.Fields(m[1])); err == nil {
-				check(c.CommandPath(), used, m[1])
-			}
-		}
-	}
-}
-
-func TestOldSpellingsSetTheCurrentFlag(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct{ path, flags, name, want string }{
-		{"broker", "-o a=1 --set b=2 --override c=3", "set", "[a=1,b=2,c=3]"},
-		{"broker", "-c f --config f --properties f", "properties", "f"},
-		{"engine", "-o a=1", "set", "[a=1]"},
-		{"bench connections", "--config a=1", "set", "[a=1]"},
-		{"run", "--report a --report-dir b", "report", "b"},
-		{"check", "--report-dir b", "report", "b"},
-		{"lab init", "--from-acls a --acls b", "acls", "[a,b]"},
-		{"lab restart", "--version 4.4", "kafka-version", "4.4"},
-		{"fleet run", "--target a:1", "brokers", "a:1"},
-	} {
-		parsed, err := parseOnly(t, "brokerlab "+c.path, strings.Fields(c.flags)...)
-		if f := parsed.Flag(c.name); err != nil || !f.Changed || f.Value.String() != c.want {
-			t.Errorf("%s %s: --%s = %s, %v, want %s", c.path, c.flags, c.name, f.Value, err, c.want)
-		}
-	}
-	const want = `--properties takes one value, but has "a" and "b"`
-	if _, err := parseOnly(t, "brokerlab broker", "-c", "a", "--properties", "b"); err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("broker -c a --properties b = %v, want %s", err, want)
+	allowed := []string{"up --for-test", "run --ui-server"}
+	if others := slices.DeleteFunc(hidden, func(flag string) bool { return slices.Contains(allowed, flag) }); len(others) > 0 {
+		t.Errorf("hidden flags = %q, want only %q", others, allowed)
 	}
 }
 

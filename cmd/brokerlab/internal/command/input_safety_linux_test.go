@@ -31,7 +31,7 @@ func TestErrorsAboutTheWrongFileQuoteNoSecret(t *testing.T) {
 		file := fileWith(t, "input", text)
 		for _, args := range []string{
 			"lab validate", "lab init --from-connections", "acls lint --acls", "acls lint --from kafka-acls --acls",
-			"acls lint --from jsonl --acls", "acls lint --from ksm-csv --acls", "bench connections --compare",
+			"acls lint --from jsonl", "acls lint --from ksm-csv", "bench connections --compare",
 		} {
 			if got := run(t, append(strings.Fields("brokerlab "+args), file)...); got.code == 0 || strings.Contains(got.out+got.errout, "S3CRET") {
 				t.Errorf("%s with %q = %+v, want an error without the secret", args, text, got)
@@ -58,7 +58,7 @@ func TestAnOutputReplacesOnlyAnInputOfItsOwnKind(t *testing.T) {
 	}
 	acls := fileWith(t, "acls.txt", "Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=a, patternType=LITERAL)`:\n"+
 		"\t(principal=User:alice, host=*, operation=READ, permissionType=ALLOW)\n")
-	got := run(t, "brokerlab", "acls", "export", "--acls", acls, "--to", "jsonl", "-o", acls)
+	got := run(t, "brokerlab", "acls", "export", acls, "--to", "jsonl", "-o", acls)
 	if text, _ := os.ReadFile(acls); got.code != 0 || !strings.Contains(string(text), `"User:alice"`) {
 		t.Errorf("acls export in place = %+v and wrote %q, want JSON", got, text)
 	}

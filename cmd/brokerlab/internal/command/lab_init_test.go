@@ -25,7 +25,7 @@ func TestLabInitWritesAnExampleAndKeepsEditedFiles(t *testing.T) {
 	want(0, "wrote load-balancer.cfg\n\nTry it, as root:\n  brokerlab lab up load-balancer.yaml\n", "init", "--example", "load-balancer")
 	want(0, "Try it:\n  brokerlab acls lint ", "init", "--example", "acls")
 	want(0, "\n  ./push_config.py ", "init", "--example", "push_config")
-	want(2, "--output .: is a directory", "init", "--from-acls", "none", "--properties", "none", "-o", ".")
+	want(2, "--output .: is a directory", "init", "--acls", "none", "--properties", "none", "-o", ".")
 	want(0, "2 nodes", "validate", "load-balancer.yaml")
 	want(0, "wrote nat.yaml\nlab.schema.json is up to date\n", "init", "--example", "nat")
 
@@ -45,7 +45,7 @@ func TestLabInitWritesAnExampleAndKeepsEditedFiles(t *testing.T) {
 
 func TestLabInitChecksItsOutputBeforeItReadsACLs(t *testing.T) {
 	t.Chdir(t.TempDir())
-	code, _, stderr := runWithStdin(t, "", "lab", "init", "--from-acls", "none", "--properties", "none", "-o", "missing/lab.yaml")
+	code, _, stderr := runWithStdin(t, "", "lab", "init", "--acls", "none", "--properties", "none", "-o", "missing/lab.yaml")
 	if code != 2 || !strings.Contains(stderr, "the directory missing does not exist") {
 		t.Errorf("lab init = %d, %s, want 2 and the directory", code, stderr)
 	}
@@ -67,8 +67,8 @@ func TestLabInitTakesASnapshotWithOrWithoutACLs(t *testing.T) {
 	}
 	want(0, `notes: - "the snapshot is incomplete: standard input has only 2 of 3`, "-")
 	want(0, "1 of 2 connections, as 1 client group in 1 subnet, on 1 broker Replay a restart: brokerlab run 'a b.yaml' note: the snapshot is incomplete", file, "-o", "a b.yaml")
-	want(2, "--kafka-version", file, "--from-acls", acls, "-o", "both.yaml")
-	want(0, "Check the ACLs: brokerlab check both.yaml", file, "--from-acls", acls, "--kafka-version", "4.4", "-o", "both.yaml")
+	want(2, "--kafka-version", file, "--acls", acls, "-o", "both.yaml")
+	want(0, "Check the ACLs: brokerlab check both.yaml", file, "--acls", acls, "--kafka-version", "4.4", "-o", "both.yaml")
 	on := func(processes string) string {
 		return writeSnapshotFile(t, `"processes":[`+processes+`],`, "User:a 10.1.0.5 kgo")
 	}
@@ -79,8 +79,8 @@ func TestLabInitTakesASnapshotWithOrWithoutACLs(t *testing.T) {
 	want(2, "repeat it for each", file, file)
 	want(2, "is an input and would be replaced", file, "-o", file, "--force")
 	want(2, "no client connections to reproduce connections of brokerlab's own", writeSnapshotFile(t, "", "User:b 10.1.0.5 brokerlab"))
-	want(2, "no ACLs to reproduce", file, "--from-acls", writeReadACLs(t))
-	want(2, "only one of", "-", "--from-acls", "-")
+	want(2, "no ACLs to reproduce", file, "--acls", writeReadACLs(t))
+	want(2, "only one of", "-", "--acls", "-")
 	want(2, "--max-clients is 0", file, "--max-clients", "0")
 	want(2, "are about ACLs", file, "--kafka-version", "3.9.1")
 }

@@ -13,7 +13,7 @@ func TestAMalformedOverrideIsNamedByItsPositionAndNeverPrinted(t *testing.T) {
 	})
 	// The broker and the engine have another error, so that they never start.
 	for _, line := range []string{
-		"broker -o node.id=x -o",
+		"broker --set node.id=x --set",
 		"engine --nodes 0 --set num.partitions=1 --set",
 		"run a.yaml --set max.connections=9 --set",
 		"lab validate a.yaml --var pods=5 --var",

@@ -51,7 +51,7 @@ func TestNoCommandDropsARepeatedInput(t *testing.T) {
 			if value := parsed.Flag(f.Name).Value.String(); err == nil && value == "[1,2]" {
 				return
 			}
-			if exit, ok := errors.AsType[*cli.ExitError](err); !ok || exit.Code != 2 || !strings.Contains(err.Error(), "--"+cli.CurrentName(f)+` takes one value, but has "1" and "2"`) {
+			if exit, ok := errors.AsType[*cli.ExitError](err); !ok || exit.Code != 2 || !strings.Contains(err.Error(), "--"+f.Name+` takes one value, but has "1" and "2"`) {
 				t.Errorf("%s with --%s twice = %v, want both values or status 2", path, f.Name, err)
 			}
 		})

@@ -68,9 +68,9 @@ func freeAddress(tb testing.TB) string {
 // brokerProcess runs a broker until the test ends or kill is called. It returns when address responds.
 func brokerProcess(tb testing.TB, address string, properties ...string) (kill func()) {
 	tb.Helper()
-	args := []string{"broker", "-o", "node.id=1"}
+	args := []string{"broker", "--set", "node.id=1"}
 	for _, p := range properties {
-		args = append(args, "-o", p)
+		args = append(args, "--set", p)
 	}
 	cmd := exec.CommandContext(tb.Context(), "/proc/self/exe", args...)
 	if err := cmd.Start(); err != nil {

@@ -82,7 +82,6 @@ or access settings that the lab lacks.`,
 	}
 	f := c.Flags()
 	f.StringVar(&o.reportDir, "report", "", "write the reports to the directory `DIR`")
-	cli.Alias(c, "report", "report-dir", "")
 	f.StringVar(&o.target, "target", "", "run the lab's brokers as this `PRODUCT`: brokerlab, kafka, kafka:VERSION, kafka:DIR or kafka:FILE.tgz (default: as in the lab file)")
 	f.BoolVar(&o.requireCoverage, "require-coverage", false, "exit 2 unless every ACL was exercised")
 	f.BoolVar(&o.details, "details", false, "print every decision and every ACL that was not exercised; --details=false prints failures and a summary")

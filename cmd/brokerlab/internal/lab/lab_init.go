@@ -108,7 +108,6 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 	cli.AddFormat(c, &o.format)
 	f.Lookup("format").Usage = "the output format of --list"
 	f.StringArrayVar(&o.source.Files, "acls", nil, "read the ACLs from `FILE` or a directory, - is standard input; may be repeated")
-	cli.Alias(c, "acls", "from-acls", "")
 	f.StringArrayVar(&o.connections, "from-connections", nil, "write a scenario with the clients of this `SNAPSHOT`, - is standard input; may be repeated")
 	f.IntVar(&o.population.MaxClients, "max-clients", 15_000, "with --from-connections: the most clients of the scenario")
 	f.IntVar(&o.population.MaxBrokers, "max-brokers", 5, "with --from-connections: the most brokers of the scenario")
@@ -119,7 +118,6 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 	f.StringVar(&o.source.Properties, "properties", "", "a broker's configuration `FILE`: server.properties, KAFKA_* variables, a Compose file, a Strimzi Kafka resource or kafka-configs.sh output")
 	f.StringVar(&o.source.Service, "service", "", "the Compose service, Kafka resource or broker ID to read, by `name`, if --properties has several brokers")
 	f.StringArrayVar(&o.source.Overrides, "set", nil, "set a broker config, as `KEY=VALUE`, in place of the value in --properties; may be repeated")
-	cli.Alias(c, "set", "override", "")
 	f.StringVar(&o.source.KafkaVersion, "kafka-version", "", "the Kafka `VERSION` that the cluster runs, such as 3.9 or 3.9.1")
 	f.StringVarP(&o.output, "output", "o", "", "write the lab file to `FILE` instead of standard output")
 	f.StringVar(&o.name, "name", "", "the lab's `name` (default: that of the output file, else gate or reproduced)")
@@ -179,7 +177,7 @@ func (o *labInitOptions) hasACLs() bool { return o.Servers != "" || len(o.source
 // onlyFlags returns an error if a flag other than mode and its option was given.
 func onlyFlags(c *cobra.Command, mode, option string) (err error) {
 	c.Flags().Visit(func(f *pflag.Flag) {
-		if f.Name != mode && f.Name != option && cli.CurrentName(f) == f.Name && c.LocalFlags().Lookup(f.Name) != nil {
+		if f.Name != mode && f.Name != option && c.LocalFlags().Lookup(f.Name) != nil {
 			err = fmt.Errorf("--%s cannot be combined with --%s", mode, f.Name)
 		}
 	})

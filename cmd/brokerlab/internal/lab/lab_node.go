@@ -74,7 +74,6 @@ func newNodeOperation(env cli.Env, op nodeOperation) *cobra.Command {
 		c.Long += "\n\n--kafka-version and --home restart a node of kind kafka with another release and the same data. A missing version is\n" +
 			"fetched with Maven. For a rolling upgrade, see lab init --example rolling-upgrade."
 		c.Flags().StringVar(&newRelease.version, "kafka-version", "", "the `VERSION` of Kafka to run from now on, such as 3.9 or 3.9.1")
-		cli.Alias(c, "kafka-version", "version", "")
 		c.Flags().StringVar(&newRelease.home, "home", "", "a `DIRECTORY` with the Kafka release to run from now on")
 		c.MarkFlagsMutuallyExclusive("kafka-version", "home")
 	}

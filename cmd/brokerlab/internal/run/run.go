@@ -159,7 +159,6 @@ missing or needs root. For files: 0 all passed; 1 one failed; 2 one is invalid o
 	f.StringVar(&o.focus, "focus", "", "run only specs whose name contains `TEXT` (plain text; case is ignored)")
 	f.StringVar(&o.filter, "label-filter", "", "run only specs whose labels match, such as \"cluster && !long\"")
 	f.StringVar(&o.reportDir, "report", "", "write the reports to the directory `DIR`")
-	cli.Alias(c, "report", "report-dir", "")
 	f.Int64Var(&o.seed, "seed", 0, "seed for the order of specs and their random choices; 0 uses the time")
 	f.Float64Var(&o.scale, "scale", 1, "multiply the number of clients by `F`")
 	f.BoolVar(&o.list, "list", false, "list the specs without running them")

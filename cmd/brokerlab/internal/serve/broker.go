@@ -62,10 +62,8 @@ Exit status: 0 after a clean stop, 1 if the broker failed, 2 if it could not sta
 	}
 	f := c.Flags()
 	f.StringVar(&o.config, "properties", "", "read the configuration from this `file`, such as server.properties")
-	cli.Alias(c, "properties", "config", "c")
 	f.StringVar(&o.service, "service", "", "the Compose service or broker ID to read, by `name`, if the file has several brokers")
 	f.StringArrayVar(&o.overrides, "set", nil, "set a broker config, as `KEY=VALUE`, in place of the value in --properties; may be repeated")
-	cli.Alias(c, "set", "override", "o")
 	f.BoolVar(&o.fromEnv, "from-env", false, "also read configs from KAFKA_* variables, as Kafka's container images do")
 	f.BoolVar(&o.strict, "strict", false, "treat unknown properties as errors instead of warnings")
 	f.TextVar(&o.level, "log-level", slog.LevelInfo, "minimum log `level`: DEBUG, INFO, WARN or ERROR")

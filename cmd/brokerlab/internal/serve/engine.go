@@ -65,7 +65,6 @@ Exit status: 0 after a clean stop, 1 if the engine failed, 2 if the command line
 	f.StringVar(&o.cfg.Dir, "data", "", "data `directory`; without it, data is kept in memory and lost on exit")
 	f.StringVar(&o.cfg.ClusterID, "cluster-id", "", "`id` of a new cluster; random by default")
 	f.StringArrayVar(&o.overrides, "set", nil, "set a broker config for topics and groups, as `KEY=VALUE`; may be repeated")
-	cli.Alias(c, "set", "override", "o")
 	f.TextVar(&o.level, "log-level", slog.LevelInfo, "minimum log `level`: DEBUG, INFO, WARN or ERROR")
 	f.BoolVar(&o.json, "log-json", false, "log one JSON object per line")
 	return c

@@ -347,7 +347,7 @@ func (k *realKafka) compareExplain(in inputs, version string, l generatedListene
 	if err := csv.NewWriter(&batch).WriteAll(rows); err != nil {
 		t.Fatal(err)
 	}
-	explainRun := run(t, binaryPath(t), "acls", "explain", "--acls", in.acls, "--properties", in.properties, "--kafka-version", version,
+	explainRun := run(t, binaryPath(t), "acls", "explain", in.acls, "--properties", in.properties, "--kafka-version", version,
 		"--batch", writeTo(t, k.dir, "batch.csv", batch.String()), "--format", "json")
 	var explanations []struct {
 		Principal string

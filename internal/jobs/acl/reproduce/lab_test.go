@@ -98,7 +98,7 @@ func initLab(tb testing.TB, name string, acls []acl.Binding, properties string, 
 		properties: writeTo(tb, dir, "server.properties", properties),
 		lab:        filepath.Join(dir, uniqueLab(tb, name)+".yaml"),
 	}
-	args := []string{"lab", "init", "--from-acls", in.acls, "--properties", in.properties, "-o", in.lab}
+	args := []string{"lab", "init", "--acls", in.acls, "--properties", in.properties, "-o", in.lab}
 	mustRun(tb, binaryPath(tb), append(args, flags...)...)
 	return in
 }
@@ -259,7 +259,7 @@ func TestADenialThatKafkaBypassesNeverPasses(t *testing.T) {
 			t.Errorf("CREATE expected as %s: %+v, %s, want %s and the DENY not exercised", expected, last, doc.Coverage, want)
 		}
 	}
-	r := run(t, binaryPath(t), "acls", "explain", "--acls", in.acls, "--principal", "User:ops", "--host", "10.0.0.1", "--operation", "Create", "--topic", "pay")
+	r := run(t, binaryPath(t), "acls", "explain", in.acls, "--principal", "User:ops", "--host", "10.0.0.1", "--operation", "Create", "--topic", "pay")
 	if !strings.Contains(r.stdout, "still succeeds: CREATE on the cluster") {
 		t.Errorf("explain = %d, %s, want a note about the cluster's ACL", r.ExitCode(), r.stdout)
 	}
