@@ -50,7 +50,6 @@ func engineConfigCases() []engineConfigCase {
 		{"min.insync.replicas=2", topicInherits("min.insync.replicas", "2")},
 		{"message.max.bytes=500", refusesALargeRecord},
 		{"log.retention.ms=1 log.retention.check.interval.ms=20", deletesARecord},
-		{"log.retention.ms=1 log.cleaner.backoff.ms=20", deletesARecord},
 		{"group.consumer.heartbeat.interval.ms=6000", groupInherits("consumer.heartbeat.interval.ms", "6000")},
 		{"group.consumer.session.timeout.ms=50000", groupInherits("consumer.session.timeout.ms", "50000")},
 		{"group.share.delivery.count.limit=3", groupInherits("share.delivery.count.limit", "3")},

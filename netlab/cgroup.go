@@ -176,10 +176,6 @@ func (c cgroup) subtree() ([]cgroup, error) {
 	return groups, err
 }
 
-// outsidePID is the PID that cgroup.procs shows for a process outside the reader's PID namespace. It must not be passed
-// to kill(2), which takes it to mean the caller's process group.
-const outsidePID = 0
-
 // pids returns the IDs of the processes in the cgroup and in those below it.
 func (c cgroup) pids() ([]int, error) {
 	groups, err := c.subtree()

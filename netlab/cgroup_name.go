@@ -55,10 +55,6 @@ func (o Options) cgroupsNamed(name string) ([]cgroup, error) {
 	return groups, nil
 }
 
-// hasID reports whether the name of a lab's cgroup has the ID that [Options.newCgroupPath] adds. Releases up to 0.3.0
-// used the lab's name alone.
-func (c cgroup) hasID() bool { return strings.Contains(filepath.Base(string(c)), idSeparator) }
-
 // hasProcess reports whether a process is in a cgroup below the lab's cgroup c. The result does not depend on where the
 // hierarchy is mounted.
 func (c cgroup) hasProcess(pid int) bool {

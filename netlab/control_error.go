@@ -10,7 +10,7 @@ import (
 var ErrNodeExited = errors.New("exited before it was ready")
 
 // errorCause holds what a caller can ask of an error with [errors.Is] and [errors.As], in a form that the owner can
-// send. An older owner sends none.
+// send.
 type errorCause struct {
 	NodeExited bool          `json:"nodeExited,omitempty"`
 	Errno      syscall.Errno `json:"errno,omitempty"`

@@ -25,16 +25,22 @@ func (dir labDir) teardown(ctx context.Context) error {
 		return err
 	}
 	// Kill the processes first, or they could create new files and mounts during the removal.
-	emptyCgroups, err := dir.killAll(ctx, entries)
-	if err != nil {
-		return err
+	var groups []cgroup
+	for _, entry := range entries {
+		if entry.Do != journalCgroup {
+			continue
+		}
+		groups = append(groups, cgroup(entry.Path))
+		if err := cgroup(entry.Path).kill(ctx); err != nil {
+			return err
+		}
 	}
 	dir.deleteLinks()
 	err = dir.unmount()
 	if err != nil {
 		return err
 	}
-	for _, g := range emptyCgroups {
+	for _, g := range groups {
 		err = g.remove(ctx)
 		if err != nil {
 			return err
@@ -42,30 +48,6 @@ func (dir labDir) teardown(ctx context.Context) error {
 		_ = os.Remove(filepath.Dir(string(g))) // removes the parent cgroup if no other lab is left in it
 	}
 	return dir.removeFiles()
-}
-
-// killAll kills the lab's processes in the cgroups that the journal lists, and returns the cgroups that are now empty.
-// A cgroup without an ID may still hold the processes of another container's lab: see [labDir.killShared].
-func (dir labDir) killAll(ctx context.Context, entries []journalEntry) (emptyCgroups []cgroup, err error) {
-	for _, entry := range entries {
-		if entry.Do != journalCgroup {
-			continue
-		}
-		group := cgroup(entry.Path)
-		othersRemain := false
-		if group.hasID() {
-			err = group.kill(ctx)
-		} else {
-			othersRemain, err = dir.killShared(ctx, group)
-		}
-		if err != nil {
-			return nil, err
-		}
-		if !othersRemain {
-			emptyCgroups = append(emptyCgroups, group)
-		}
-	}
-	return emptyCgroups, nil
 }
 
 // unmount detaches all mounts below the lab's directory.

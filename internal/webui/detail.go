@@ -152,7 +152,7 @@ func (d *detail) addTimeline(now int64, c *protocol.DescribeConnectionTimelineRe
 	if c.ClosedBy == "" {
 		p.Notes[0] += " Still open; the last event was " + textfmt.Micros(max(now-last, 0)) + " ago."
 	}
-	if text := view.FailureLines(kafkalist.FailureOf(c.Reason, c.Failure)); text != "" {
+	if text := view.FailureLines(c.Failure); text != "" {
 		p.Notes = append(p.Notes, "Failure: "+strings.TrimSpace(text))
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/internal/step/health"
 )
 
@@ -272,9 +271,6 @@ func (m *member) addResponsesToHealth(details *health.Details, now time.Time) {
 		details.Unanswered++
 	default:
 		details.Unserved++
-		if m.state == waiting && now.Sub(m.waitingSince) < condition.Overdue {
-			details.Connecting++
-		}
 	}
 	if m.failing && m.state != stopped {
 		details.Failing++

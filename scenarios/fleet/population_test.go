@@ -119,15 +119,14 @@ func TestTheWaitOfAClientThatTimesOutIsRecordedAsGivenUp(t *testing.T) {
 	))
 }
 
-func TestAClientWithoutAResponseIsConnectingUntilItIsOverdue(t *testing.T) {
+func TestAClientWithoutAResponseIsUnserved(t *testing.T) {
 	g := NewWithT(t)
 	_, tally := startCohort(t, &fleet.Cohort{
 		Group:     fleet.Group{Count: 2, Behaviour: fleet.Metadata, Every: time.Second},
 		Targets:   []fleet.Target{{Address: silentListener(t)}},
 		Reconnect: fleet.Reconnect{Setup: time.Hour},
 	})
-	g.Eventually(tally, time.Minute).Should(HaveField("Health.Connecting", 2))
-	g.Eventually(tally, time.Minute).Should(And(HaveField("Health.Connecting", 0), HaveField("Health.Unserved", 2)))
+	g.Eventually(tally, time.Minute).Should(HaveField("Health.Unserved", 2))
 }
 
 func TestIdleClientsOfAPopulationHoldNoGoroutinesAndReconnectWhenTheBrokerClosesThem(t *testing.T) {

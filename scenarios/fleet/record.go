@@ -105,7 +105,7 @@ type Record struct {
 	Ended   time.Time `json:"ended,omitzero"`
 	How     How       `json:"how,omitempty"`   // set if Outcome is ClosedByClient
 	Error   string    `json:"error,omitempty"` // the text of the error that caused Outcome
-	// ShortageKind is "ports", "descriptors" or "memory" if Outcome is Shortage. An older worker leaves it empty.
+	// ShortageKind is "ports", "descriptors" or "memory" if Outcome is Shortage.
 	ShortageKind string `json:"shortageKind,omitempty"`
 
 	// Requests is the number of completed requests. It leaves out SaslAuthenticate, keep-alives, [Fleet.Call], and the

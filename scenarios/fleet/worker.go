@@ -56,7 +56,7 @@ type workerResponse struct {
 	Stats     *Stats                             `json:"stats,omitempty"`
 	Latencies map[Latency]*hdrhistogram.Snapshot `json:"latencies,omitempty"`
 
-	// Shortage is the cause of Error, if the worker's machine was too small. An older worker does not send it.
+	// Shortage is the cause of Error, if the worker's machine was too small.
 	Shortage *machine.Shortage `json:"shortage,omitempty"`
 
 	Handshakes []Handshakes `json:"handshakes,omitempty"`

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// opProgress is the command that asks a worker for its [Progress]. An older worker responds with an error.
+// opProgress is the command that asks a worker for its [Progress].
 const opProgress = "progress"
 
 // Add opens plans[i] in worker i, in addition to the clients that it has, and returns when all are up, have failed or
@@ -74,8 +74,6 @@ func (a *addOperation) poll(w *worker, allOpened <-chan struct{}, onProgress fun
 		if lost, isLost := errors.AsType[*LostError](err); isLost {
 			return lost
 		}
-		isOlderWorker := err != nil
-		isLast = isLast || isOlderWorker
 	}
 	return nil
 }

@@ -31,8 +31,7 @@ type Status struct {
 	// since the previous Status.
 	Late  time.Duration `json:"late"`
 	Pause time.Duration `json:"pause"`
-	// Load is that of the worker's CPUs and CPU quota since the previous Status. It is zero from an older worker. Its
-	// fields may change in any release.
+	// Load is that of the worker's CPUs and CPU quota since the previous Status. Its fields may change in any release.
 	Load machine.Load `json:"load,omitzero"`
 }
 

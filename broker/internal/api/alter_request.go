@@ -165,17 +165,11 @@ func (a *alterRequest) forwardGroup(forwarded []int, index int) []int {
 }
 
 // forwardTopic appends a topic's index to the list of resources to forward to the engine, and returns the list.
-// A hidden topic gets an error instead, and so does a change that the engine would apply wrongly.
+// A hidden topic gets an error instead.
 func (a *alterRequest) forwardTopic(forwarded []int, index int) []int {
 	r := &a.resources[index]
 	if a.call.server.isHiddenResource(r.kind, r.name) {
 		r.setError(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", r.name)
-		return forwarded
-	}
-	isListOperation := func(c configChange) bool { return dynamicconfig.IsListOperation(c.op) }
-	if slices.ContainsFunc(r.configs, isListOperation) && !a.call.server.opts.Engine.AppliesListOperations() {
-		r.setError(kerr.InvalidRequest,
-			"APPEND and SUBTRACT need brokerlab engine 0.6.0 or later. Upgrade the engine, or SET the whole list.")
 		return forwarded
 	}
 	return append(forwarded, index)
@@ -315,8 +309,7 @@ func configHasEffect(name string) bool {
 		return false
 	case definition.Security:
 		return true
-	case slices.Contains(engine.SupportedConfigNames(), definition.Name) && definition.Listener == "" &&
-		definition.Name != "log.cleaner.backoff.ms":
+	case slices.Contains(engine.SupportedConfigNames(), definition.Name) && definition.Listener == "":
 		return true
 	}
 	switch definition.Name {

@@ -43,7 +43,6 @@ func brokerConfigValidators() map[string]configValidator {
 		"log.segment.bytes":                      intBetween(1<<20, maxInt),
 		"log.roll.ms":                            intBetween(1, math.MaxInt64/1_000_000),
 		checkIntervalConfig:                      intBetween(1, math.MaxInt64),
-		backoffConfig:                            intBetween(0, math.MaxInt64),
 		"compression.type":                       anyValue,
 		"min.insync.replicas":                    intBetween(1, maxInt),
 		"group.min.session.timeout.ms":           intBetween(1, maxInt),

@@ -429,7 +429,7 @@ func (h *Host) apiVersions(version int16) *kmsg.ApiVersionsResponse {
 	resp.ApiKeys = append(apiVersionsKey, resp.ApiKeys...)
 	if version >= firstVersionWithFeatures {
 		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{
-			{Name: upstream.EngineFeature, MinVersion: 1, MaxVersion: upstream.ListOperationsVersion},
+			{Name: upstream.EngineFeature, MinVersion: 1, MaxVersion: upstream.EngineVersion},
 		}
 		if h.metadataLogOnly {
 			resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{

@@ -65,12 +65,6 @@ func (e *Engine) IsRemote() bool { return e.remote != nil }
 // IsKafka reports whether the backend is an upstream Apache Kafka cluster, rather than kfake or a brokerlab engine.
 func (e *Engine) IsKafka() bool { return e.remote != nil && e.remote.IsKafka() }
 
-// AppliesListOperations reports whether the backend applies APPEND and SUBTRACT to topic configs correctly. A brokerlab
-// engine before 0.6.0 does not.
-func (e *Engine) AppliesListOperations() bool {
-	return e.remote == nil || e.remote.AppliesListOperations()
-}
-
 // ClusterID returns the ID of the upstream cluster, and "" for an embedded engine.
 func (e *Engine) ClusterID() string {
 	if e.remote == nil {

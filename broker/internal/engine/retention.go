@@ -54,12 +54,10 @@ type retentionLimits struct {
 	appendTime bool
 }
 
-// checkInterval returns the time between retention checks: log.retention.check.interval.ms, or else
-// log.cleaner.backoff.ms, which earlier releases used, or else 5 minutes.
+// checkInterval returns the time between retention checks: log.retention.check.interval.ms, or else 5 minutes.
 func checkInterval(values map[string]string) time.Duration {
 	const defaultInterval, maxMillis = 5 * time.Minute, math.MaxInt64 / int64(time.Millisecond)
-	configured := cmp.Or(values[checkIntervalConfig], values[backoffConfig])
-	ms, err := strconv.ParseInt(strings.TrimSpace(configured), 10, 64)
+	ms, err := strconv.ParseInt(strings.TrimSpace(values[checkIntervalConfig]), 10, 64)
 	if err != nil {
 		return defaultInterval
 	}

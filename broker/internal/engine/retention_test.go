@@ -74,7 +74,7 @@ func TestRetentionKeepsAnOpenTransaction(t *testing.T) {
 func TestRetentionRunsPeriodicallyAndKfakesCleanerDoesNot(t *testing.T) {
 	t.Parallel()
 	var logged logBuffer
-	o := Options{BrokerConfigs: map[string]string{backoffConfig: "1"}, Log: slog.New(slog.NewTextHandler(&logged, nil))}
+	o := Options{BrokerConfigs: map[string]string{checkIntervalConfig: "1", backoffConfig: "1"}, Log: slog.New(slog.NewTextHandler(&logged, nil))}
 	l := newTestLog(t, o, 1, "cleanup.policy=compact,delete")
 	if err := l.e.SetDynamicConfigs(t.Context(), DynamicConfigs{PerBroker: map[string]string{backoffConfig: "2"}}); err != nil {
 		t.Fatal(err)

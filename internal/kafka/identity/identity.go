@@ -5,7 +5,7 @@
 // the sender's permissions. Clients therefore send brokerlab's requests only if [IsBrokerlab] is true, or if the user
 // has specified the API key. The package itself sends no request.
 //
-// Identity.java implements the same rules for Java clients.
+// Identity.java implements the same rule for Java clients.
 package identity
 
 import (
@@ -28,17 +28,13 @@ func Mark(resp *kmsg.ApiVersionsResponse) {
 	resp.UnknownTags.Set(markerTag, []byte(markerValue))
 }
 
-// IsBrokerlab reports whether a response has the marker, or is that of a release without one.
-func IsBrokerlab(resp *kmsg.ApiVersionsResponse) bool {
-	return hasMarker(resp) || isUnmarkedRelease(resp.ApiKeys)
-}
-
 // Lists reports whether a response has this key, whatever the broker means by it.
 func Lists(resp *kmsg.ApiVersionsResponse, key int16) bool {
 	return slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
 }
 
-func hasMarker(resp *kmsg.ApiVersionsResponse) bool {
+// IsBrokerlab reports whether a response has the marker.
+func IsBrokerlab(resp *kmsg.ApiVersionsResponse) bool {
 	found := false
 	resp.UnknownTags.Each(func(tag uint32, value []byte) {
 		if tag == markerTag && string(value) == markerValue {

@@ -2,12 +2,9 @@ package identity
 
 import (
 	"encoding/base64"
-	"maps"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -45,50 +42,14 @@ func recorded(t *testing.T) map[string]*kmsg.ApiVersionsResponse {
 	return all
 }
 
-func TestReleasesWithoutAMarkerAreRecognizedAndKafkaIsNot(t *testing.T) {
-	counts := map[bool]int{}
-	for name, resp := range recorded(t) {
-		want := strings.HasPrefix(name, "brokerlab ")
-		counts[want]++
-		if got := IsBrokerlab(resp); got != want {
-			t.Errorf("IsBrokerlab(%s) = %t, want %t", name, got, want)
-		}
+func TestKafkaIsNotTakenForBrokerlab(t *testing.T) {
+	responses := recorded(t)
+	if len(responses) == 0 {
+		t.Fatal("there are no recorded responses")
 	}
-	if counts[true] == 0 || counts[false] == 0 {
-		t.Errorf("responses = %v, want some of each kind", counts)
-	}
-}
-
-func without(keys ...int16) func([]api) []api {
-	return func(apis []api) []api {
-		return slices.DeleteFunc(apis, func(a api) bool { return slices.Contains(keys, a.ApiKey) })
-	}
-}
-
-func with(key, least, most int16) func([]api) []api {
-	return func(apis []api) []api {
-		return append(without(key)(apis), api{ApiKey: key, MinVersion: least, MaxVersion: most})
-	}
-}
-
-func TestAListThatNoReleaseSendsIsNotRecognized(t *testing.T) {
-	for name, change := range map[string]func([]api) []api{
-		"WriteTxnMarkers":          with(27, 1, 2),
-		"a third unknown key":      with(10000, 0, 0),
-		"a later Fetch":            with(1, 4, 19),
-		"an earlier Fetch":         with(1, 0, 18),
-		"an earlier ApiVersions":   with(18, 0, 4),
-		"a later DescribeLimits":   with(10004, 0, 1),
-		"a later PushConfig":       with(95, 0, 1),
-		"no DescribeQuorum":        without(55),
-		"one private key missing":  without(10008),
-		"no ListClientConnections": without(93, 95),
-		"nothing":                  func([]api) []api { return nil },
-	} {
-		resp := recorded(t)["brokerlab 0.3.0: policy"]
-		resp.ApiKeys = change(resp.ApiKeys)
+	for name, resp := range responses {
 		if IsBrokerlab(resp) {
-			t.Errorf("IsBrokerlab() with %s = true, want false", name)
+			t.Errorf("IsBrokerlab(%s) = true, want false", name)
 		}
 	}
 }
@@ -109,30 +70,6 @@ func TestTheMarkerIdentifiesABrokerWithAnyAPIs(t *testing.T) {
 	}
 }
 
-// mutate makes up to two small changes to a response.
-func mutate(r *rand.Rand, resp kmsg.ApiVersionsResponse) *kmsg.ApiVersionsResponse {
-	resp.ApiKeys = slices.Clone(resp.ApiKeys)
-	resp.UnknownTags = kmsg.Tags{}
-	for range r.IntN(3) {
-		picked := &resp.ApiKeys[r.IntN(len(resp.ApiKeys))]
-		step := int16(2*r.IntN(2) - 1)
-		switch r.IntN(5) {
-		case 0:
-			picked.MinVersion += step
-		case 1:
-			picked.MaxVersion += step
-		case 2:
-			resp.ApiKeys = without(picked.ApiKey)(resp.ApiKeys)
-		case 3:
-			key := []int16{0, 10000}[r.IntN(2)] + int16(r.IntN(100))
-			resp.ApiKeys = with(key, 0, int16(r.IntN(2)))(resp.ApiKeys)
-		default:
-			resp.UnknownTags.Set(markerTag+uint32(r.IntN(2)), []byte(markerValue[r.IntN(2):]))
-		}
-	}
-	return &resp
-}
-
 func TestTheJarIdentifiesTheSameBrokers(t *testing.T) {
 	libs := filepath.Join(testkafka.Need(t, "4.4.0").Folder, "libs")
 	dir := t.TempDir()
@@ -142,16 +79,19 @@ func TestTheJarIdentifiesTheSameBrokers(t *testing.T) {
 		t.Fatalf("javac: %v\n%s", err, out)
 	}
 
-	const seed, mutations = 1, 1000
-	r := rand.New(rand.NewPCG(seed, 0))
-	originals := recorded(t)
 	var inputs, want []string
-	for _, name := range slices.Sorted(maps.Keys(originals)) {
-		for range mutations {
-			resp := mutate(r, *originals[name])
-			inputs = append(inputs, base64.StdEncoding.EncodeToString(resp.AppendTo(nil)))
-			want = append(want, strconv.FormatBool(IsBrokerlab(resp)))
-		}
+	add := func(resp *kmsg.ApiVersionsResponse) {
+		inputs = append(inputs, base64.StdEncoding.EncodeToString(resp.AppendTo(nil)))
+		want = append(want, strconv.FormatBool(IsBrokerlab(resp)))
+	}
+	for _, resp := range recorded(t) {
+		add(resp)
+		resp.UnknownTags.Set(markerTag+1, []byte(markerValue))
+		add(resp)
+		resp.UnknownTags.Set(markerTag, []byte(markerValue[1:]))
+		add(resp)
+		Mark(resp)
+		add(resp)
 	}
 	java := exec.CommandContext(t.Context(), "java", "-cp", classpath, "brokerlab.Identify")
 	java.Stdin = strings.NewReader(strings.Join(inputs, "\n"))
@@ -162,7 +102,7 @@ func TestTheJarIdentifiesTheSameBrokers(t *testing.T) {
 	}
 	for i := range want {
 		if got[i] != want[i] {
-			t.Fatalf("the jar identifies brokerlab: %s, want %s (seed %d, response %s)", got[i], want[i], seed, inputs[i])
+			t.Fatalf("the jar identifies brokerlab: %s, want %s (response %s)", got[i], want[i], inputs[i])
 		}
 	}
 }

@@ -160,19 +160,7 @@ func Closed(a *protocol.DescribeClosedConnectionsResponse) []*Row {
 		r.ClientPort, r.ListenerName, r.SecurityProtocol, r.SoftwareName = c.ClientPort, c.ListenerName, c.SecurityProtocol, c.SoftwareName
 		r.SoftwareVersion, r.ConnectedSince, r.ClientID, r.BytesIn = c.SoftwareVersion, c.ConnectedSince, c.ClientID, c.BytesIn
 		r.BytesOut = c.BytesOut
-		r.NodeID, r.End = a.NodeID, &End{c.Reason, FailureOf(c.Reason, c.Failure), c.ClosedAt, c.Sequence, a}
+		r.NodeID, r.End = a.NodeID, &End{c.Reason, c.Failure, c.ClosedAt, c.Sequence, a}
 		return r.located()
 	})
-}
-
-// FailureOf returns a connection's failure, or nil if it has none. The cause is "unknown" where only an older broker
-// reports none.
-func FailureOf(reason string, f *protocol.ConnectionFailure) *protocol.ConnectionFailure {
-	switch reason {
-	case "tls_failed", "authentication_failed", "plaintext_on_tls", "tls_on_plaintext", "oversize_frame":
-		if f == nil {
-			return &protocol.ConnectionFailure{Cause: "unknown", Detail: "this version of the broker does not report it"}
-		}
-	}
-	return f
 }

@@ -35,7 +35,7 @@ type request struct {
 	Op      string   `json:"op"`
 	Ports   []uint16 `json:"ports,omitempty"`
 	Port    uint16   `json:"port,omitempty"`
-	// Address narrows a watch to the listeners that are bound to it. An owner of an older release watches the whole ports.
+	// Address narrows a watch to the listeners that are bound to it.
 	Address netip.Addr `json:"address,omitzero"`
 }
 

@@ -38,9 +38,6 @@ type Details struct {
 	// last forgotten. It includes those that are not due to start. Unserved is how many more have had none, because
 	// they are not connected or do not work.
 	Unanswered, Unserved int
-	// Connecting is how many of the Unserved wait for a connection that is not overdue yet. An application in that
-	// state counts as Unanswered instead. It assumes a link without delay, so verdicts use the waits instead.
-	Connecting int
 	// Waits has how long each application has waited that is late without an error, and each stalling client that is
 	// still setting up its connection. The waits of other clients are their pending admission latencies.
 	Waits []time.Duration
@@ -103,7 +100,6 @@ func (d *Details) Extend(later *Details) {
 	d.Backlogged = later.Backlogged
 	d.Unanswered = later.Unanswered
 	d.Unserved = later.Unserved
-	d.Connecting = later.Connecting
 	d.Waits = later.Waits
 	d.Unused = later.Unused
 	d.Failing = later.Failing
@@ -123,7 +119,6 @@ func (d *Details) Add(other *Details) {
 	d.Backlogged += other.Backlogged
 	d.Unanswered += other.Unanswered
 	d.Unserved += other.Unserved
-	d.Connecting += other.Connecting
 	d.Waits = append(d.Waits, other.Waits...)
 	d.Unused += other.Unused
 	d.Failing += other.Failing

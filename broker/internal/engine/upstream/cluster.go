@@ -82,9 +82,8 @@ const (
 	MetadataLogFeature = "brokerlab.metadata"
 )
 
-// ListOperationsVersion is the first version of [EngineFeature] in which the engine applies APPEND and SUBTRACT as
-// Kafka does. An older engine reports success, but may store a wrong list.
-const ListOperationsVersion = 2
+// EngineVersion is the version of [EngineFeature] that the engine has.
+const EngineVersion = 2
 
 // clusterView describes the upstream cluster while the broker's node is reachable. It is immutable once it is
 // published.
@@ -94,7 +93,6 @@ type clusterView struct {
 	clusterID      string
 	nodeIDs        []int32
 	isKafka        bool
-	engineVersion  int16 // the highest version of [EngineFeature], or 0 for Kafka
 }
 
 // setNodes sets nodeIDs and otherAddresses from a Metadata response. It returns the address of ownNodeID, or "" if that
@@ -185,12 +183,6 @@ func Start(
 // IsKafka reports whether the cluster is Apache Kafka rather than a brokerlab engine. Like ClusterID and NodeIDs, it
 // may be called only after [Cluster.Await] has succeeded.
 func (cl *Cluster) IsKafka() bool { return cl.lastView.Load().isKafka }
-
-// AppliesListOperations reports whether the cluster applies APPEND and SUBTRACT correctly.
-func (cl *Cluster) AppliesListOperations() bool {
-	view := cl.lastView.Load()
-	return view.isKafka || view.engineVersion >= ListOperationsVersion
-}
 
 // ClusterID returns the cluster's ID.
 func (cl *Cluster) ClusterID() string { return cl.lastView.Load().clusterID }
@@ -444,7 +436,6 @@ func (cl *Cluster) connectVia(address string) (_ *wireConn, err error) {
 		}
 	}
 	view.isKafka = !hasFeature(versions, EngineFeature)
-	view.engineVersion = maxFeatureVersion(versions, EngineFeature)
 	cl.markAvailable(&view, versions, metadata)
 	return conn, nil
 }
@@ -465,16 +456,6 @@ func (cl *Cluster) inspectNode(c *wireConn) (*kmsg.ApiVersionsResponse, *kmsg.Me
 	}
 	metadata, err := cl.requestMetadata(c)
 	return versions, metadata, err
-}
-
-// maxFeatureVersion returns the highest supported version of a feature, or 0 if the response does not list it.
-func maxFeatureVersion(versions *kmsg.ApiVersionsResponse, feature string) int16 {
-	for _, f := range versions.SupportedFeatures {
-		if f.Name == feature {
-			return f.MaxVersion
-		}
-	}
-	return 0
 }
 
 // hasFeature reports whether an ApiVersions response lists a supported feature.

@@ -155,13 +155,17 @@ func TestACountFromAnIncompleteHistoryIsALowerBound(t *testing.T) {
 	})
 }
 
-func TestACauseThatAnOlderBrokerDoesNotReportIsUnknown(t *testing.T) {
+func TestAClosedConnectionHasACauseOnlyIfItFailed(t *testing.T) {
 	t.Parallel()
-	gone := []closedRow{{ConnectionID: "a", Reason: "tls_failed", ClosedAt: responseTime}, {ConnectionID: "b", Reason: "idle", ClosedAt: responseTime}}
+	failure := &protocol.ConnectionFailure{Cause: "no_certificate", Detail: "the client sent none"}
+	gone := []closedRow{
+		{ConnectionID: "a", Reason: "tls_failed", Failure: failure, ClosedAt: responseTime},
+		{ConnectionID: "b", Reason: "idle", ClosedAt: responseTime},
+	}
 	wantPrinted(t, startWithHistory(t, &fakeConnections{closed: gone}, 0), map[string][]string{
-		"list --closed":                  {"\ncause unknown: this version of the broker does not report it\n"},
-		"list --closed --format json":    {`"cause": "unknown"`, `"failure": null`},
-		"list --closed --group-by cause": {"\nunknown 1 ", "\n- 1 "},
+		"list --closed":                  {"\ncause no_certificate: the client sent none\n"},
+		"list --closed --format json":    {`"cause": "no_certificate"`, `"failure": null`},
+		"list --closed --group-by cause": {"\nno_certificate 1 ", "\n- 1 "},
 	})
 }
 

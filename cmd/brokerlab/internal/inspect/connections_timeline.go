@@ -185,7 +185,7 @@ func timelinesToJSON(responses []*protocol.DescribeConnectionTimelineResponse, q
 				ClientPort: c.ClientPort, ListenerName: c.ListenerName, SecurityProtocol: c.SecurityProtocol,
 				SoftwareName: orNull(c.SoftwareName), SoftwareVersion: orNull(c.SoftwareVersion), ClientID: c.ClientID,
 				State: c.State, Reason: orNull(c.Reason), ClosedBy: orNull(c.ClosedBy), ClosedFor: orNull(c.ClosedFor),
-				Failure: failureToJSON(kafkalist.FailureOf(c.Reason, c.Failure)), Events: make([]jsonEvent, len(c.Events)),
+				Failure: failureToJSON(c.Failure), Events: make([]jsonEvent, len(c.Events)),
 			}
 			for k := range c.Events {
 				e := &c.Events[k]
@@ -236,7 +236,7 @@ func writeTimeline(text *strings.Builder, resp *protocol.DescribeConnectionTimel
 		writeLine(chart.row(previous, event.At, textfmt.Printable(event.CountedBy), textfmt.Printable(event.Name), view.EventDetail(conn, event, previous)))
 		previous = event.At
 	}
-	text.WriteString(view.FailureLines(kafkalist.FailureOf(conn.Reason, conn.Failure)))
+	text.WriteString(view.FailureLines(conn.Failure))
 	if isOpen {
 		writeLine(chart.row(previous, last, protocol.CountedByBroker, "now", "idle "+textfmt.Micros(last-previous)))
 	}

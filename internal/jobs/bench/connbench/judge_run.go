@@ -58,7 +58,7 @@ func clientsLackResources(a *analysis) *Verdict {
 		remedy = ": raise ulimit -Hn, or use more processes"
 	case machine.Memory:
 		resource = "memory"
-	default: // an older worker sends no kind
+	default:
 	}
 	return a.certain(EndShortage, sideClient,
 		"the clients ran out of %s at %s connections%s. The target did not refuse anything",

@@ -25,7 +25,6 @@ func Names() []string {
 		"group.share.partition.max.record.locks",
 		"group.share.record.lock.duration.ms",
 		"group.share.session.timeout.ms",
-		"log.cleaner.backoff.ms",
 		"log.cleanup.policy",
 		"log.flush.interval.messages",
 		"log.message.timestamp.after.max.ms",
