@@ -568,10 +568,6 @@ func (l *Lab) PKCS12Properties(listener, user string) string {
 // lab's brokers. The socket works only if kernel accounting is on.
 func (l *Lab) KernelSocket() string { return l.dir.path("kernel.sock") }
 
-// TLSFolder returns the directory with the lab's certificates and keys: ca.pem, node-NAME.pem, user-NAME.pem, ca.p12
-// and user-NAME.p12. The PEM file of a node or user holds its key, its certificate and the CA's certificate.
-func (l *Lab) TLSFolder() string { return l.dir.path("tls") }
-
 // CAFile returns the path of the PEM certificate of the lab's first CA, which signed all certificates that the lab
 // started with.
 func (l *Lab) CAFile() string { return l.dir.path("tls", "ca.pem") }

@@ -98,15 +98,3 @@ func (a *Authorizer) Bypass(q Query) string {
 	}
 	return ""
 }
-
-// AuthorizedOperations returns those of the [Operations] of type t that a principal may perform on one resource. The
-// result is a bit field in which bit n stands for the operation with code n.
-func (a *Authorizer) AuthorizedOperations(principal string, client netip.Addr, t ResourceType, name string) int32 {
-	var bits int32
-	for _, op := range Operations(t) {
-		if a.Authorize(Query{Principal: principal, Client: client, Operation: op, Type: t, Name: name}) {
-			bits |= 1 << op
-		}
-	}
-	return bits
-}

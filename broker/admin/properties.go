@@ -21,6 +21,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
@@ -184,7 +185,7 @@ func (r *propertyReader) buildConfig() (*ClientConfig, error) {
 	if tlsConfig != nil {
 		c.Options = append(c.Options, kgo.DialTLSConfig(tlsConfig))
 		if len(tlsConfig.Certificates) > 0 {
-			c.Subject = Subject(tlsConfig.Certificates[0].Leaf)
+			c.Subject = principal.Subject(tlsConfig.Certificates[0].Leaf.RawSubject)
 		}
 	}
 	c.Protocol = protocol

@@ -64,7 +64,7 @@ func cgroupPIDs(dir string) (pids []int) {
 // the host must have no more network interfaces and BPF programs than before.
 func TestLabDownCleansUpAfterAnyKill(t *testing.T) {
 	rounds := envCount(t, "SOAK_LABS", 50)
-	release, err := stage.TakeTurn(t.Context(), nil)
+	release, err := stage.Prepare(t.Context(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

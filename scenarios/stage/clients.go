@@ -205,9 +205,6 @@ func (n *Network) Dialer(source netip.Addr) func(ctx context.Context, network, a
 	return n.subnet.Dialer(source)
 }
 
-// Prefix returns the network's CIDR range.
-func (n *Network) Prefix() netip.Prefix { return n.prefix }
-
 // At returns a network whose clients all use addr, which must be an address in n.
 func (n *Network) At(addr string) *Network {
 	a := netip.MustParseAddr(addr)

@@ -32,9 +32,8 @@ type Program struct {
 	// Addr is the address that the server listens on.
 	Addr netip.AddrPort
 
-	mu       sync.Mutex // guards the fields below
-	conns    map[net.Conn]bool
-	accepted int
+	mu    sync.Mutex // guards the fields below
+	conns map[net.Conn]bool
 }
 
 // Listen starts a [Program] on address, such as "127.0.0.1:0", "[::1]:0", or ":0" for both address families. The server
@@ -81,7 +80,6 @@ func (p *Program) serve(l net.Listener, goroutines *sync.WaitGroup) {
 		}
 		p.mu.Lock()
 		p.conns[c] = true
-		p.accepted++
 		p.mu.Unlock()
 		goroutines.Go(func() {
 			var scratch [512]byte
@@ -106,13 +104,6 @@ func (p *Program) Held() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.conns)
-}
-
-// Seen returns the number of connections that the server has accepted so far.
-func (p *Program) Seen() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.accepted
 }
 
 // Need skips the spec if the kernel lacks a feature, or if the environment disables it. Name the feature with a

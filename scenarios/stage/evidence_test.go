@@ -33,7 +33,7 @@ func TestCaptureRecordsPacketsAndLeavesNoFile(t *testing.T) {
 	testenv.NeedRoot(t)
 	testenv.NoLeakedDescriptors(t)
 	g := NewWithT(t)
-	ns, err := netns.Current()
+	ns, err := netns.Open("/proc/self/ns/net")
 	g.Expect(err).NotTo(HaveOccurred())
 	defer ns.Close()
 	c, err := newCapture(ns)

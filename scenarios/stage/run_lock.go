@@ -19,7 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
-// WaitVariable is the environment variable that sets how long [TakeTurn] waits for another run. See [CheckWait] for its
+// WaitVariable is the environment variable that sets how long [Prepare] waits for another run. See [CheckWait] for its
 // values.
 const WaitVariable = "BROKERLAB_WAIT"
 
@@ -50,7 +50,7 @@ func parseWait(text string) (time.Duration, error) {
 	return 0, fmt.Errorf("invalid value %.100q: want forever, no, or a duration such as 5m", text)
 }
 
-// Prepare readies this machine for a run. It takes the run lock ([TakeTurn]), and removes the labs that killed runs
+// Prepare readies this machine for a run. It takes the run lock, and removes the labs that killed runs
 // left behind ([Sweep]). It skips that removal if [WaitVariable] lets the run go ahead without the lock. It does
 // nothing if this process lacks the privileges for labs.
 //
@@ -90,19 +90,12 @@ const specLabs templab.Kind = "spec"
 // stay. [Prepare] calls it after taking the run lock.
 func Sweep(ctx context.Context) error { return specLabs.Remove(ctx, templab.Exited) }
 
-// TakeTurn takes the run lock, which lets only one of a user's processes run scenarios at a time, and returns a
-// function that releases it. Without the lock, the suites that `go test ./...` starts in parallel would disturb each
-// other's measurements.
+// acquireRunLock takes the run lock, which lets only one of a user's processes run scenarios at a time. Without it, the
+// suites that `go test ./...` starts in parallel would disturb each other's measurements. locked is false if the run
+// goes ahead without the lock, because [WaitVariable] is "no".
 //
-// While it waits, TakeTurn prints which process holds the lock, and for how long it has waited, to standard error. If
-// the waiting callback is not nil, it is called once when the wait begins. [WaitVariable] limits or skips the wait.
-func TakeTurn(ctx context.Context, waiting func()) (release func() error, err error) {
-	release, _, err = acquireRunLock(ctx, waiting, os.Stderr)
-	return release, err
-}
-
-// acquireRunLock implements [TakeTurn]. locked is false if the run goes ahead without the lock, because [WaitVariable]
-// is "no".
+// While it waits, it prints to out which process holds the lock, and for how long it has waited. If the waiting
+// callback is not nil, it is called once when the wait begins.
 func acquireRunLock(ctx context.Context, waiting func(), out io.Writer) (release func() error, locked bool, err error) {
 	limit, err := parseWait(cmp.Or(os.Getenv(WaitVariable), "forever"))
 	if err != nil {

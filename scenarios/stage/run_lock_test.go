@@ -12,14 +12,14 @@ import (
 func TestWaitForRunLockCanBeCanceled(t *testing.T) {
 	t.Setenv(WaitVariable, "")
 	t.Setenv("TMPDIR", t.TempDir())
-	release, err := TakeTurn(t.Context(), nil)
+	release, _, err := acquireRunLock(t.Context(), nil, os.Stderr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer release() //nolint:errcheck // nothing was written to the lock file
 	ctx, cancel := context.WithCancel(t.Context())
-	if _, err := TakeTurn(ctx, cancel); !errors.Is(err, context.Canceled) {
-		t.Errorf("TakeTurn = %v, want that it was canceled", err)
+	if _, _, err := acquireRunLock(ctx, cancel, os.Stderr); !errors.Is(err, context.Canceled) {
+		t.Errorf("acquireRunLock = %v, want that it was canceled", err)
 	}
 }
 

@@ -5,12 +5,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/brokerlab/brokerlab/broker/internal/quota"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 func TestAcceptQueueCountsConnectionsNotYetAccepted(t *testing.T) {
-	c := quota.Default()
+	c := noLimits()
 	c.MaxConnections = 1
 	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext, Backlog: 7}, withLimits(c))
 	if _, err := s.AcceptQueue("NOBODY"); err == nil {
@@ -39,7 +38,7 @@ func TestAcceptQueueCountsConnectionsNotYetAccepted(t *testing.T) {
 
 // The Established time includes the wait in the accept queue, which only the kernel can measure.
 func TestTimelineStartsAtTheTCPHandshakeNotAtAccept(t *testing.T) {
-	c := quota.Default()
+	c := noLimits()
 	c.MaxConnections = 1
 	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext}, withLimits(c))
 	first := s.dial(t)

@@ -19,7 +19,7 @@ func startWithBlockedLoop(t *testing.T) (s *testServer, unblock func()) {
 	s = startServer(t, &echoHandler{onFrame: func(c *Conn, frame []byte) {
 		<-unblocked
 		c.Reply(framed(frame))
-	}}, Listener{Threads: 1, Backlog: 100}, withLimits(quota.Default()))
+	}}, Listener{Threads: 1, Backlog: 100}, withLimits(noLimits()))
 	unblock = sync.OnceFunc(func() { close(unblocked) })
 	t.Cleanup(unblock) // cleanups run in reverse order, so this unblocks the loop before the server is shut down
 	send(t, s.dial(t), framed([]byte("holds the loop")))
@@ -90,7 +90,7 @@ func TestAsManyAsTheBacklogAreConnectedBeforeTheServerStarts(t *testing.T) {
 // server keeps running.
 func TestFailedRegistrationReleasesTheSlot(t *testing.T) {
 	options := Options{Handler: &echoHandler{}}
-	withLimits(quota.Default())(&options)
+	withLimits(noLimits())(&options)
 	server := New(options)
 	addr, err := server.Listen(Listener{Name: "PLAINTEXT", Host: "127.0.0.1", Threads: 2})
 	if err != nil {
@@ -118,7 +118,7 @@ func TestFailedRegistrationReleasesTheSlot(t *testing.T) {
 // The listener is removed while its acceptor waits for a slot and more connections are in the accept queue.
 func TestFullListenerCanBeRemovedAndAddedWithAnotherProtocol(t *testing.T) {
 	keys := newPKI(t)
-	c := quota.Default()
+	c := noLimits()
 	c.Listeners = map[string]quota.ListenerConfig{"X": {MaxConnections: 2, CreationRate: quota.Unlimited}}
 	s := startServer(t, &echoHandler{}, Listener{}, withLimits(c))
 	plain, secure := Listener{Name: "X", Host: "127.0.0.1"}, keys.tlsListener()
@@ -161,7 +161,7 @@ func TestFullListenerCanBeRemovedAndAddedWithAnotherProtocol(t *testing.T) {
 // A slot goes to the next waiting connection, whether its previous holder closed normally, was reset, or had
 // disconnected while it was still waiting.
 func TestReleasedSlotAdmitsTheWaitingConnection(t *testing.T) {
-	c := quota.Default()
+	c := noLimits()
 	c.MaxConnections = 2
 	s := startServer(t, &echoHandler{}, Listener{}, withLimits(c))
 	first, second := s.dial(t), s.dial(t)

@@ -29,7 +29,7 @@ func startBenchmarkServer(b *testing.B, limits *quota.Connections) *testServer {
 // BenchmarkAccept measures the CPU time, of client and server together, for a connection that is accepted, served once
 // and closed. It alternates between all limits set and no limits, and reports the ratio.
 func BenchmarkAccept(b *testing.B) {
-	c := quota.Default()
+	c := noLimits()
 	c.MaxConnections, c.MaxSSLConnections, c.MaxPerIP, c.CreationRate = 1e6, 1e6, 1e6, math.MaxInt32-1
 	c.Listeners = map[string]quota.ListenerConfig{"BENCH": {MaxConnections: 1e6, CreationRate: math.MaxInt32 - 1}}
 	limits := quota.New(quota.Window{}, c)

@@ -50,7 +50,7 @@ func TestSlotIsReleasedAfterTheKernelHasClosedTheSocket(t *testing.T) {
 	for _, l := range []Listener{{Protocol: Plaintext}, keys.tlsListener()} {
 		t.Run(l.Protocol.String(), func(t *testing.T) {
 			l.IdleTimeout = 2 * time.Second
-			s := startServer(t, &echoHandler{}, l, withLimits(quota.Default()))
+			s := startServer(t, &echoHandler{}, l, withLimits(noLimits()))
 			lock := quotaMutex(s.limits)
 			for _, ending := range []struct {
 				name string

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/brokerlab/brokerlab/broker/internal/quota"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
@@ -55,7 +54,7 @@ func equalPorts(got []uint16, want []net.Conn) bool {
 }
 
 func TestALoweredLimitClosesTheLeastRecentlyActiveUntilItIsMet(t *testing.T) {
-	s := startServer(t, &echoHandler{}, Listener{Threads: 1}, withLimits(quota.Default()))
+	s := startServer(t, &echoHandler{}, Listener{Threads: 1}, withLimits(noLimits()))
 	var conns []net.Conn
 	for range 5 {
 		conn := s.dial(t)
@@ -63,7 +62,7 @@ func TestALoweredLimitClosesTheLeastRecentlyActiveUntilItIsMet(t *testing.T) {
 		conns = append(conns, conn)
 	}
 	roundTrip(t, conns[0], []byte("is active again"))
-	c := quota.Default()
+	c := noLimits()
 	c.MaxConnections = 3
 	s.limits.Configure(c)
 	s.wantClosed(t, ReasonEvictedConnections, 2)
@@ -83,14 +82,14 @@ func TestALoweredLimitClosesTheLeastRecentlyActiveUntilItIsMet(t *testing.T) {
 
 // A command that finds the limit met again must also find the eviction, or it cannot warn of it.
 func TestAnEvictionIsRecordedOnceItsSlotIsFree(t *testing.T) {
-	s := startServer(t, &echoHandler{}, Listener{Threads: 1}, withLimits(quota.Default()))
+	s := startServer(t, &echoHandler{}, Listener{Threads: 1}, withLimits(noLimits()))
 	for range 2 {
 		roundTrip(t, s.dial(t), []byte("opens"))
 	}
 	s.table.mu.Lock() // stops the close after it has freed the slot
 	resume := sync.OnceFunc(s.table.mu.Unlock)
 	defer resume()
-	c := quota.Default()
+	c := noLimits()
 	c.MaxConnections = 1
 	s.limits.Configure(c)
 	s.wantSlots(t, 1, 0)
@@ -105,7 +104,7 @@ func TestLoweredTLSLimitEvictsOnlyTLSConnections(t *testing.T) {
 	keys := newPKI(t)
 	tlsListener := keys.tlsListener()
 	tlsListener.Threads = 1
-	s := startServer(t, &echoHandler{}, tlsListener, withLimits(quota.Default()))
+	s := startServer(t, &echoHandler{}, tlsListener, withLimits(noLimits()))
 	plain := s.addListener(t, Listener{Name: "PLAIN", Threads: 1})
 	sasl := keys.tlsListener()
 	sasl.Name, sasl.Protocol, sasl.Threads = "SASL", SASLSSL, 1
@@ -124,7 +123,7 @@ func TestLoweredTLSLimitEvictsOnlyTLSConnections(t *testing.T) {
 	tlsConns = append(tlsConns, last)
 	s.wantSlots(t, 4, 3)
 
-	c := quota.Default()
+	c := noLimits()
 	c.MaxSSLConnections = 1
 	s.limits.Configure(c)
 	s.wantSlots(t, 2, 1)
@@ -153,12 +152,12 @@ func TestLoweredTLSLimitEvictsOnlyTLSConnections(t *testing.T) {
 
 // An evicted client reads EOF and not a reset, even if the broker has unread input from it and a response is pending.
 func TestAnEvictedClientReadsTheEndOfTheStream(t *testing.T) {
-	s := startServer(t, &echoHandler{onFrame: func(*Conn, []byte) {}}, Listener{Threads: 1}, withLimits(quota.Default()))
+	s := startServer(t, &echoHandler{onFrame: func(*Conn, []byte) {}}, Listener{Threads: 1}, withLimits(noLimits()))
 	conn := s.dial(t)
 	send(t, conn, framed([]byte("never answered")))
 	testenv.Eventually(t, "the frame to arrive", func() bool { return s.counts().BytesIn > 0 })
 	send(t, conn, framed([]byte("never read")))
-	c := quota.Default()
+	c := noLimits()
 	c.MaxConnections = 0
 	s.limits.Configure(c)
 	if got, err := io.ReadAll(conn); len(got) != 0 || err != nil {
@@ -172,7 +171,7 @@ func TestHalfClosedConnectionIsEvictedFirst(t *testing.T) {
 		if string(frame) != "waits" {
 			c.Reply(framed(frame))
 		}
-	}}, Listener{Threads: 1}, withLimits(quota.Default()))
+	}}, Listener{Threads: 1}, withLimits(noLimits()))
 	older := s.dial(t)
 	roundTrip(t, older, []byte("idle"))
 	ending := s.dial(t)
@@ -182,7 +181,7 @@ func TestHalfClosedConnectionIsEvictedFirst(t *testing.T) {
 	}
 	s.wantEstablished(t, 2)
 	testenv.Eventually(t, "the frame to arrive", func() bool { return s.counts().BytesIn == 8+9 })
-	c := quota.Default()
+	c := noLimits()
 	c.MaxConnections = 1
 	s.limits.Configure(c)
 	wantEnd(t, ending, "")
@@ -193,7 +192,7 @@ func TestHalfClosedConnectionIsEvictedFirst(t *testing.T) {
 // As in Kafka's own tests, the inter-broker listener admits connections beyond max.connections, and those of other
 // listeners are evicted to make room.
 func TestConnectionOnAProtectedListenerEvictsOthers(t *testing.T) {
-	c := quota.Default()
+	c := noLimits()
 	c.MaxConnections, c.InterBroker = 4, "BROKERS"
 	s := startServer(t, &echoHandler{}, Listener{Threads: 2}, withLimits(c))
 	brokers := s.addListener(t, Listener{Name: "BROKERS", Threads: 2})

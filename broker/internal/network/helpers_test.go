@@ -355,3 +355,9 @@ func (s *testServer) dialTLS(t *testing.T, config *tls.Config) *tls.Conn {
 	}
 	return conn
 }
+
+func noLimits() quota.Config {
+	return quota.Config{
+		MaxConnections: quota.Unlimited, MaxSSLConnections: quota.Unlimited, MaxPerIP: quota.Unlimited, CreationRate: quota.Unlimited,
+	}
+}

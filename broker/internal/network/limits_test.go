@@ -14,7 +14,7 @@ import (
 )
 
 func TestSlotIsAcquiredBeforeAnyIOAndReleasedAfterTheClose(t *testing.T) {
-	c := quota.Default()
+	c := noLimits()
 	c.MaxConnections = 3
 	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext}, withLimits(c))
 	var served []*net.TCPConn
@@ -39,7 +39,7 @@ func TestSlotIsAcquiredBeforeAnyIOAndReleasedAfterTheClose(t *testing.T) {
 // As in Kafka's own tests, connections beyond an address's maximum are closed, and an override takes precedence over
 // max.connections.per.ip.
 func TestAddressAtItsMaximumGetsEOFUntilAConnectionCloses(t *testing.T) {
-	c := quota.Default()
+	c := noLimits()
 	c.MaxPerIP = 0
 	c.PerIP = map[netip.Addr]int{netip.MustParseAddr("127.0.0.1"): 5}
 	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext}, withLimits(c))
@@ -74,7 +74,7 @@ func TestAddressAtItsMaximumGetsEOFUntilAConnectionCloses(t *testing.T) {
 
 func TestTimelineRecordsWaitsAndStageTimes(t *testing.T) {
 	keys := newPKI(t)
-	c := quota.Default()
+	c := noLimits()
 	c.MaxSSLConnections = 1
 	l := keys.tlsListener()
 	l.Protocol = SASLSSL

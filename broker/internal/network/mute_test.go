@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/brokerlab/brokerlab/broker/internal/quota"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
@@ -24,12 +23,12 @@ func mutingHandler(d time.Duration) *echoHandler {
 func runWithLimitsOverPlaintextAndTLS(t *testing.T, handler func() *echoHandler, test func(t *testing.T, s *testServer, dial func() net.Conn)) {
 	t.Helper()
 	t.Run("plaintext", func(t *testing.T) {
-		s := startServer(t, handler(), Listener{Protocol: Plaintext}, withLimits(quota.Default()))
+		s := startServer(t, handler(), Listener{Protocol: Plaintext}, withLimits(noLimits()))
 		test(t, s, func() net.Conn { return s.dial(t) })
 	})
 	t.Run("TLS", func(t *testing.T) {
 		p := newPKI(t)
-		s := startServer(t, handler(), p.tlsListener(), withLimits(quota.Default()))
+		s := startServer(t, handler(), p.tlsListener(), withLimits(noLimits()))
 		test(t, s, func() net.Conn { return s.dialTLS(t, p.clientConfig()) })
 	})
 }
@@ -110,7 +109,7 @@ func TestFramesSentBeforeACloseAreServedAfterTheMute(t *testing.T) {
 }
 
 func TestAResetEndsAMutedConnectionWithAPendingFrame(t *testing.T) {
-	s := startServer(t, mutingHandler(time.Hour), Listener{Protocol: Plaintext}, withLimits(quota.Default()))
+	s := startServer(t, mutingHandler(time.Hour), Listener{Protocol: Plaintext}, withLimits(noLimits()))
 	conn := s.dial(t)
 	send(t, conn, append(framed([]byte("first")), framed([]byte("second"))...))
 	wantFrame(t, conn, []byte("first"))

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/brokerlab/brokerlab/broker/internal/quota"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
@@ -53,7 +52,7 @@ func TestResizeClosesOnlyTheConnectionsOfRetiredLoops(t *testing.T) {
 // Connections that arrive while the listener is being resized are either served or closed, and no slot, socket or
 // goroutine leaks.
 func TestConnectionsMayArriveDuringResizes(t *testing.T) {
-	s := startServer(t, &echoHandler{}, Listener{Threads: 2}, withLimits(quota.Default()))
+	s := startServer(t, &echoHandler{}, Listener{Threads: 2}, withLimits(noLimits()))
 	name := s.counts().Listener.Name
 	dialCtx, cancel := context.WithCancel(t.Context())
 	var dialing sync.WaitGroup

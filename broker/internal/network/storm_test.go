@@ -33,7 +33,7 @@ func reset(conn *net.TCPConn) {
 func TestSlotsAreExactAfterAThousandConnectionsThatAreReset(t *testing.T) {
 	keys := newPKI(t)
 	hello := clientHello(t, keys.clientConfig())
-	c := quota.Default()
+	c := noLimits()
 	c.MaxConnections, c.MaxSSLConnections, c.MaxPerIP = 50, 30, 40
 	s := startServer(t, &echoHandler{}, keys.tlsListener(), withLimits(c))
 	longLived := s.dialTLS(t, keys.clientConfig())
@@ -86,7 +86,7 @@ func TestSlotsAreExactAfterAThousandConnectionsThatAreReset(t *testing.T) {
 // or socket behind.
 func TestConnectionsThatAreResetBeforeTheyAreAcceptedLeaveNothing(t *testing.T) {
 	for _, bytes := range []string{"", "\x00\x00\x00\x01x"} {
-		c := quota.Default()
+		c := noLimits()
 		c.MaxConnections = 1
 		s := startServer(t, &echoHandler{}, Listener{Backlog: 200}, withLimits(c))
 		slotHolder := s.dial(t)
@@ -110,7 +110,7 @@ func TestConnectionsThatAreResetBeforeTheyAreAcceptedLeaveNothing(t *testing.T) 
 func TestNoSlotIsLeftAfterAStormOfEverything(t *testing.T) {
 	keys := newPKI(t)
 	hello := clientHello(t, keys.clientConfig())
-	c := quota.Default()
+	c := noLimits()
 	c.MaxConnections = 40
 	checkSlotTLS := func(c *Conn, _ *tls.ConnectionState) {
 		if l := c.Listener(); c.quotaSlot.TLS() != l.Protocol.TLS() {
@@ -139,7 +139,7 @@ func TestNoSlotIsLeftAfterAStormOfEverything(t *testing.T) {
 		})
 	}
 	for round := range 60 {
-		limits := quota.Default()
+		limits := noLimits()
 		limits.MaxConnections, limits.MaxSSLConnections = 1+rand.IntN(30), 1+rand.IntN(20)
 		limits.MaxPerIP = 1 + rand.IntN(20)
 		limits.Listeners = map[string]quota.ListenerConfig{"SECURE": {MaxConnections: 1 + rand.IntN(20), CreationRate: quota.Unlimited}}
@@ -162,7 +162,7 @@ func TestNoSlotIsLeftAfterAStormOfEverything(t *testing.T) {
 		testenv.Eventually(t, "some time to pass", func() bool { return rand.IntN(10) == 0 })
 	}
 	stopClients()
-	s.limits.Configure(quota.Default()) // admits the waiting connections
+	s.limits.Configure(noLimits()) // admits the waiting connections
 	clients.Wait()
 	s.wantSlots(t, 0, 0)
 	s.wantEstablished(t, 0)

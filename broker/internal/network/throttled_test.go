@@ -19,7 +19,7 @@ import (
 // samples that each last for window.
 func withIPRates(window time.Duration, byDefault int, overrides map[netip.Addr]int) func(*Options) {
 	return func(o *Options) {
-		o.Limits = quota.New(quota.Window{Samples: 2, Size: window}, quota.Default())
+		o.Limits = quota.New(quota.Window{Samples: 2, Size: window}, noLimits())
 		o.Limits.SetIPRates(byDefault, overrides)
 	}
 }
@@ -133,7 +133,7 @@ func TestTheHeldSocketThatIsDueFirstIsClosedFirst(t *testing.T) {
 // The acceptor may be blocked for any length of time, so a timer must close the held sockets.
 func TestHeldSocketsAreClosedWhileTheAcceptorWaits(t *testing.T) {
 	s := startServer(t, &echoHandler{}, Listener{}, withIPRates(200*time.Millisecond, math.MaxInt32, map[netip.Addr]int{netip.MustParseAddr("127.0.0.2"): 0}))
-	c := quota.Default()
+	c := noLimits()
 	c.MaxConnections = 1
 	s.limits.Configure(c)
 	held := s.dialFrom(t, "127.0.0.2")

@@ -53,8 +53,8 @@ func BenchmarkAcquire(b *testing.B) {
 		c.Listeners[external] = ListenerConfig{MaxConnections: 900_000, CreationRate: Unlimited - 1}
 		c.CreationRate = Unlimited - 1
 	})
-	b.Run("limits=none/addresses=256", func(b *testing.B) { benchmarkAdmissions(b, Default(), Unlimited, 0) })
-	b.Run("limits=none/addresses=10000", func(b *testing.B) { benchmarkAdmissions(b, Default(), Unlimited, 10_000) })
+	b.Run("limits=none/addresses=256", func(b *testing.B) { benchmarkAdmissions(b, noLimits(), Unlimited, 0) })
+	b.Run("limits=none/addresses=10000", func(b *testing.B) { benchmarkAdmissions(b, noLimits(), Unlimited, 10_000) })
 	b.Run("limits=all/addresses=256", func(b *testing.B) { benchmarkAdmissions(b, all, Unlimited-1, 0) })
 	b.Run("limits=all/addresses=10000", func(b *testing.B) { benchmarkAdmissions(b, all, Unlimited-1, 10_000) })
 }
@@ -80,7 +80,7 @@ func BenchmarkAcquireParallel(b *testing.B) {
 func BenchmarkExceeded(b *testing.B) {
 	for name, maximum := range map[string]int{"below": 100, "above": 1} {
 		b.Run(name, func(b *testing.B) {
-			q := New(Window{}, Default())
+			q := New(Window{}, noLimits())
 			q.AddListener(external, false)
 			connectAddresses(b, q, 10)
 			q.Configure(configWith(func(c *Config) { c.MaxConnections = maximum }))
@@ -119,7 +119,7 @@ func BenchmarkHandOver(b *testing.B) {
 
 // Measures the cost of reading the state while many addresses are connected.
 func BenchmarkState(b *testing.B) {
-	q := New(Window{}, Default())
+	q := New(Window{}, noLimits())
 	q.AddListener(external, false)
 	q.SetIPRates(Unlimited-1, nil)
 	connectAddresses(b, q, 10_000)

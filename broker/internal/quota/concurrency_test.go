@@ -15,7 +15,7 @@ import (
 // no slot is leaked or released twice.
 func TestConcurrentUseLeaksNoSlots(t *testing.T) {
 	t.Parallel()
-	q := New(Window{Samples: 2, Size: 50 * time.Millisecond}, Default())
+	q := New(Window{Samples: 2, Size: 50 * time.Millisecond}, noLimits())
 	var woken atomic.Int64
 	q.OnExcess(func() { woken.Add(1) })
 	names := modelListeners()
@@ -93,7 +93,7 @@ func runCloser(ctx context.Context, q *Connections, name string, openSlots *sync
 func runReconfigurer(ctx context.Context, q *Connections, r *rand.Rand) {
 	pick := func(values ...int) int { return values[r.IntN(len(values))] }
 	for ctx.Err() == nil {
-		c := Default()
+		c := noLimits()
 		c.InterBroker = internal
 		c.MaxConnections, c.MaxSSLConnections, c.MaxPerIP = pick(5, 50, Unlimited), pick(3, 20, Unlimited), pick(2, 10, Unlimited)
 		c.CreationRate = pick(1000, Unlimited, Unlimited)

@@ -10,8 +10,7 @@ import (
 // Unlimited turns a limit off. It is Kafka's default for every limit.
 const Unlimited = math.MaxInt32
 
-// Config holds the connection limits. A maximum of zero admits no connection, and [Unlimited] turns a limit off. Start
-// from [Default], not from the zero value.
+// Config holds the connection limits. A maximum of zero admits no connection, and [Unlimited] turns a limit off.
 type Config struct {
 	// maximum for the whole broker; a protected listener is exempt from it, but its connections count towards it
 	MaxConnections    int
@@ -33,11 +32,6 @@ type Config struct {
 type ListenerConfig struct {
 	MaxConnections int
 	CreationRate   int // new connections per second
-}
-
-// Default returns a Config in which every limit is off.
-func Default() Config {
-	return Config{MaxConnections: Unlimited, MaxSSLConnections: Unlimited, MaxPerIP: Unlimited, CreationRate: Unlimited}
 }
 
 // clone returns a copy of c that has its own maps, with addresses in canonical form.

@@ -13,7 +13,7 @@ func TestLoopsEvictTogetherNoMoreThanTheExcess(t *testing.T) {
 	t.Parallel()
 	const connections, limit, loops = 600, 250, 8
 	for _, tls := range []bool{false, true} {
-		q := New(Window{}, Default())
+		q := New(Window{}, noLimits())
 		q.AddListener(external, tls)
 		slotsByLoop := make([][]*Slot, loops)
 		for i := range connections {
@@ -23,10 +23,10 @@ func TestLoopsEvictTogetherNoMoreThanTheExcess(t *testing.T) {
 			}
 			slotsByLoop[i%loops] = append(slotsByLoop[i%loops], &s)
 		}
-		c := Default()
+		c := noLimits()
 		c.MaxConnections = limit
 		if tls {
-			c = Default()
+			c = noLimits()
 			c.MaxSSLConnections = limit
 		}
 		q.Configure(c)
@@ -67,7 +67,7 @@ func TestLoopsEvictTogetherNoMoreThanTheExcess(t *testing.T) {
 // excess is not evicted twice.
 func TestAnotherCloseDoesNotEndAClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(Default())
+		q := withListeners(noLimits())
 		admitted := open(t, q, external, 4)
 		q.Configure(configWith(func(c *Config) { c.MaxConnections = 2 }))
 		if limit, ok := admitted[0].slot.Evict(); !ok || limit != MaxConnections {
@@ -93,7 +93,7 @@ func TestAnotherCloseDoesNotEndAClaim(t *testing.T) {
 // Evicting a TLS connection reduces the excess of both limits.
 func TestOneEvictionCountsForBothLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withTLS(Default(), false)
+		q := withTLS(noLimits(), false)
 		tlsConns, plain := open(t, q, secure, 2), open(t, q, external, 2)
 		q.Configure(configWith(func(c *Config) { c.MaxConnections, c.MaxSSLConnections = 3, 1 }))
 		if _, ok := tlsConns[0].slot.Evict(); !ok {
@@ -109,7 +109,7 @@ func TestOneEvictionCountsForBothLimits(t *testing.T) {
 
 func TestLoweredListenerLimitEvictsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(Default())
+		q := withListeners(noLimits())
 		in := open(t, q, external, 5)
 		q.Configure(configWith(func(c *Config) {
 			c.Listeners[external] = ListenerConfig{MaxConnections: 2, CreationRate: Unlimited}
@@ -150,7 +150,7 @@ func TestLoopsAreWokenWhenThereIsMoreExcess(t *testing.T) {
 		if woken != 2 || !q.Exceeded(external) {
 			t.Errorf("woken %d times, exceeded %v", woken, q.Exceeded(external))
 		}
-		q.Configure(Default())
+		q.Configure(noLimits())
 		if q.Exceeded(external) {
 			t.Error("Exceeded() without limits")
 		}
@@ -159,7 +159,7 @@ func TestLoopsAreWokenWhenThereIsMoreExcess(t *testing.T) {
 
 func TestALimitOfZeroEvictsAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(Default())
+		q := withListeners(noLimits())
 		in := open(t, q, external, 3)
 		q.Configure(configWith(func(c *Config) { c.MaxConnections = 0 }))
 		for _, a := range in {

@@ -28,7 +28,7 @@ func TestForecastMatchesAcquireAndChangesNothing(t *testing.T) {
 // was predicted.
 func checkRandomForecasts(t *testing.T, r *rand.Rand) {
 	t.Helper()
-	c := Default()
+	c := noLimits()
 	c.MaxConnections, c.MaxSSLConnections, c.MaxPerIP, c.CreationRate, c.InterBroker = 30, 10, 8, 3, "INTERNAL"
 	c.Listeners = map[string]ListenerConfig{"SSL": {MaxConnections: 12, CreationRate: 2}, "INTERNAL": {MaxConnections: 9, CreationRate: Unlimited}}
 	q := New(Window{Samples: 1 + r.IntN(4), Size: time.Second}, c)

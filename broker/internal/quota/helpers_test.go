@@ -29,7 +29,7 @@ func clientAddr(listener string) netip.Addr {
 // configWith returns the default config with INTERNAL as the inter-broker listener, after applying the given function
 // to it.
 func configWith(change func(c *Config)) Config {
-	c := Default()
+	c := noLimits()
 	c.InterBroker = internal
 	c.Listeners = map[string]ListenerConfig{}
 	change(&c)
@@ -158,4 +158,9 @@ func acceptConnections(t *testing.T, q *Connections, listener string, from netip
 		next = next.Add(interval)
 	}
 	return throttledCount, time.Since(start)
+}
+
+// noLimits returns a Config in which every limit is off.
+func noLimits() Config {
+	return Config{MaxConnections: Unlimited, MaxSSLConnections: Unlimited, MaxPerIP: Unlimited, CreationRate: Unlimited}
 }

@@ -82,7 +82,7 @@ func TestMemoryOfManyAddressesIsFreed(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return int64(m.HeapAlloc)
 	}
-	q := New(Window{}, Default())
+	q := New(Window{}, noLimits())
 	q.AddListener(external, false)
 	longLived, _, err := q.Acquire(t.Context(), external, addr("192.0.2.1"))
 	if err != nil {
@@ -122,7 +122,7 @@ func measuredIPRates(q *Connections) map[netip.Addr]float64 {
 // an hour after its last one.
 func TestSensorsOfAddressesExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(Default())
+		q := withListeners(noLimits())
 		before := open(t, q, external, 1)[0]
 		q.SetIPRates(10, nil)
 		if len(measuredIPRates(q)) != 0 {
@@ -165,7 +165,7 @@ func TestSensorsOfAddressesExpire(t *testing.T) {
 // An expired sensor starts empty, even if it has not been dropped yet and its window is longer than an hour.
 func TestExpiredSensorIsReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := New(Window{Samples: 2, Size: 3 * time.Hour}, Default())
+		q := New(Window{Samples: 2, Size: 3 * time.Hour}, noLimits())
 		q.AddListener(external, false)
 		q.SetIPRates(10, nil)
 		addrs := []netip.Addr{addr("192.0.2.1"), addr("192.0.2.2"), addr("192.0.2.3"), addr("192.0.2.4")}
@@ -185,7 +185,7 @@ func TestExpiredSensorIsReset(t *testing.T) {
 // If the addresses keep changing, only the sensors of the last hour are kept.
 func TestChangingAddressesDoNotPileUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(Default())
+		q := withListeners(noLimits())
 		q.SetIPRates(5, nil)
 		for i := range 5000 {
 			s, _, err := q.Acquire(t.Context(), external, netip.AddrFrom4([4]byte{10, 2, byte(i >> 8), byte(i)}))
@@ -203,7 +203,7 @@ func TestChangingAddressesDoNotPileUp(t *testing.T) {
 
 func TestEachIPListsAddressesWithConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(Default())
+		q := withListeners(noLimits())
 		q.SetIPRates(Unlimited, map[netip.Addr]int{addr("192.0.2.1"): 5})
 		open(t, q, external, 2)
 		open(t, q, admin, 3)

@@ -54,7 +54,7 @@ func TestWindowHasKafkasDefaults(t *testing.T) {
 		{Samples: 2}:                        {2, 1000},
 		{Samples: 1, Size: 5 * time.Second}: {1, 5000},
 	} {
-		if got := New(given, Default()).window; got != want {
+		if got := New(given, noLimits()).window; got != want {
 			t.Errorf("window of %v = %v, want %v", given, got, want)
 		}
 	}

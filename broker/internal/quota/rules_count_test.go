@@ -11,7 +11,7 @@ import (
 // that a rate of 0 cannot be set dynamically, belongs to config validation and is not tested here.
 
 func TestRule01AListenerThatWasNeverAddedFailsAndDoesNotHang(t *testing.T) {
-	q := New(Window{}, Default())
+	q := New(Window{}, noLimits())
 	if _, _, err := q.Acquire(t.Context(), external, clientAddr(external)); !errors.Is(err, ErrNoListener) {
 		t.Errorf("Acquire() = %v, want %v", err, ErrNoListener)
 	}
@@ -24,7 +24,7 @@ func TestRule01AListenerThatWasNeverAddedFailsAndDoesNotHang(t *testing.T) {
 // zero slot, or a slot that is already released, has no effect.
 func TestRule02WhatWasNotAdmittedCannotBeReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(Default())
+		q := withListeners(noLimits())
 		var none Slot
 		none.Release()
 		if _, ok := none.Evict(); ok {
@@ -40,7 +40,7 @@ func TestRule02WhatWasNotAdmittedCannotBeReleased(t *testing.T) {
 }
 
 func TestRule03WithoutLimitsThousandsAreAdmittedWithoutBlocking(t *testing.T) {
-	q := withListeners(Default())
+	q := withListeners(noLimits())
 	for _, name := range []string{external, admin, internal} {
 		for range 10_000 {
 			if _, w, err := q.Acquire(t.Context(), name, clientAddr(name)); err != nil || w != (Waited{}) {

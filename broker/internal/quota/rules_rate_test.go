@@ -97,7 +97,7 @@ func TestRule13ListenerRateThrottlesEveryListenerIncludingInterBroker(t *testing
 
 func TestRule14IPRateThrottlesTheAddressWithoutBlockingTheAcceptor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(Default())
+		q := withListeners(noLimits())
 		q.SetIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 30})
 		if held, took := acceptConnections(t, q, external, clientAddr(external), 200, 40*time.Millisecond); held != 0 || took != 8*time.Second {
 			t.Errorf("below its rate: %d held, in %v", held, took)
@@ -111,7 +111,7 @@ func TestRule14IPRateThrottlesTheAddressWithoutBlockingTheAcceptor(t *testing.T)
 			}
 		}
 
-		q = withListeners(Default())
+		q = withListeners(noLimits())
 		q.SetIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 20})
 		held, took := acceptConnections(t, q, external, clientAddr(external), 80, 25*time.Millisecond)
 		if !isRateNear(80-held, took, 20, 1) {
@@ -202,7 +202,7 @@ func TestRule18AListenersRateCanBeLiftedAndSetWhileItRuns(t *testing.T) {
 // Connections are recorded even while the rate is unlimited.
 func TestRule18NewRateLimitCountsAnEarlierBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(Default())
+		q := withListeners(noLimits())
 		open(t, q, external, 100)
 		q.Configure(configWith(func(c *Config) { c.CreationRate = 10 }))
 		a := connect(t, q, external, clientAddr(external))
@@ -219,7 +219,7 @@ func TestRule18NewRateLimitCountsAnEarlierBurst(t *testing.T) {
 
 func TestRule19TheBrokersRateCanBeChangedWhileItRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(Default())
+		q := withListeners(noLimits())
 		q.Configure(configWith(func(c *Config) { c.CreationRate = 50 }))
 		if got := q.State().Config.CreationRate; got != 50 {
 			t.Errorf("CreationRate = %d", got)
@@ -231,7 +231,7 @@ func TestRule19TheBrokersRateCanBeChangedWhileItRuns(t *testing.T) {
 }
 
 func TestRule20IPRateOverrideTakesPrecedenceOverTheDefault(t *testing.T) {
-	q := withListeners(Default())
+	q := withListeners(noLimits())
 	want := func(name string, perSecond int, override bool) {
 		t.Helper()
 		if got := q.IP(clientAddr(name)); got.Rate != perSecond || got.RateOverride != override {
@@ -256,7 +256,7 @@ func TestRule20IPRateOverrideTakesPrecedenceOverTheDefault(t *testing.T) {
 
 func TestRule21ChangedIPRateAppliesToTheNextConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(Default())
+		q := withListeners(noLimits())
 		connectUntilThrottled := func(name string, want int) {
 			t.Helper()
 			for range 40 {

@@ -85,7 +85,7 @@ func number(s string) int {
 func (r *traceReplayer) runLine(fields []string) string {
 	switch fields[0] {
 	case "scenario":
-		r.config = Default()
+		r.config = noLimits()
 		r.config.CreationRate = number(fields[3])
 		r.config.MaxPerIP = number(fields[4])
 		r.config.InterBroker = internal

@@ -228,7 +228,7 @@ func TestRaisingAnyLimitAdmitsItsWaiters(t *testing.T) {
 
 func TestWaitingForFullQueuesCountsAsBlockedTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(Default())
+		q := withListeners(noLimits())
 		q.Blocked(external, 40*time.Millisecond)
 		q.Blocked("NOWHERE", time.Second)
 		if got := listenerState(t, q, external).Blocked.Count; got != uint64(40*time.Millisecond) {

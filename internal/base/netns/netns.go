@@ -116,9 +116,6 @@ func Open(path string) (*Handle, error) {
 	return newHandle(path, ns), nil
 }
 
-// Current opens the network namespace that the process was started in.
-func Current() (*Handle, error) { return Open("/proc/self/ns/net") }
-
 func newHandle(path string, ns netns.NsHandle) *Handle {
 	return &Handle{path: path, ns: ns, threadSlot: make(chan struct{}, 1), jobs: make(chan job)}
 }

@@ -120,9 +120,9 @@ func TestACLsSurviveImportAndExportThroughACluster(t *testing.T) {
 	if code, out, errs = runBrokerlab(t, "acls", "export", "--bootstrap-server", server, "--output", copied); code != 0 {
 		t.Fatalf("export = %d, %s%s", code, out, errs)
 	}
-	entries, err := aclsource.ReadWhole(copied)
-	if err != nil || len(entries) != 14 {
-		t.Errorf("%d rules came back, %v, want 14", len(entries), err)
+	setup, err := aclsource.Load(t.Context(), aclsource.Options{Files: []string{copied}})
+	if err != nil || len(setup.Entries) != 14 {
+		t.Errorf("the export = %+v, %v, want 14 ACLs", setup, err)
 	}
 	if code, out, errs = runBrokerlab(t, "acls", "import", "--bootstrap-server", server, copied, "--yes"); code != 0 || !strings.Contains(out, "0 created, 14 already present") {
 		t.Errorf("import of an export = %d, %s%s", code, out, errs)

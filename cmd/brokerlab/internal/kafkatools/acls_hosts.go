@@ -55,7 +55,7 @@ func misspelledHosts(acls []acl.Binding, noCIDRAdvice bool) []string {
 		}
 	}
 	var warnings []string
-	for _, f := range audit.LintWith(distinct, audit.LintOptions{NoCIDRAdvice: noCIDRAdvice}) {
+	for _, f := range audit.Lint(distinct, audit.LintOptions{NoCIDRAdvice: noCIDRAdvice}) {
 		if !slices.Contains(codes, f.Code) {
 			continue
 		}

@@ -267,7 +267,7 @@ func (o *labInitOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress)
 		setup, err = o.planReplay(env, p, source, loaded)
 	} else if err = loaded.Stored().CheckVersion(); err == nil {
 		p.Set(fmt.Sprintf("planning requests for %d ACLs", len(loaded.ACLs)))
-		if setup, err = reproduce.PlanFor(source, loaded.Config, loaded.Version, loaded.Warnings); err != nil {
+		if setup, err = reproduce.Plan(source, loaded.Config, loaded.Version, loaded.Warnings); err != nil {
 			err = fmt.Errorf("%s:\n%w", strings.TrimSuffix(loaded.From+", "+o.source.Properties, ", "), err)
 		}
 	}

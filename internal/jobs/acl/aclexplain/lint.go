@@ -95,7 +95,7 @@ func (l *linter) ofSetting(code audit.Code, key, text, instead string) {
 
 // Lint checks the settings and then the ACLs of a setup. dualStack says that clients may use IPv6 whatever the listeners are. progress may be nil.
 func Lint(s *aclsource.Setup, dualStack bool, progress func(done, of int)) LintResult {
-	findings := audit.LintWith(s.ACLs, audit.LintOptions{
+	findings := audit.Lint(s.ACLs, audit.LintOptions{
 		DualStack:      dualStack || serverconfig.ServesIPv6(s.Config),
 		NoCIDRMatching: !s.Version.CIDR,
 		NoCIDRAdvice:   s.Version.Mixed || s.Version.RefusesCIDR(),

@@ -21,7 +21,7 @@ var (
 const maxHeadBytes = 1 << 20
 
 // Detect guesses a file's format from its content or, failing that, from the extension of its name. The head parameter
-// may hold only the first few kilobytes of the file. The result is just the format to try: [Load] still rejects a file
+// may hold only the first few kilobytes of the file. The result is just the format to try: [Set.Load] still rejects a file
 // that turns out not to be in it. Detect returns an error for Terraform source files, and if it recognizes no format.
 func Detect(name string, head []byte) (Format, error) {
 	extension := strings.ToLower(filepath.Ext(name))

@@ -60,10 +60,8 @@ type File struct {
 
 // loader collects the ACLs, warnings and problems of one file while it is read.
 type loader struct {
-	name string
-	set  *Set
-	// true if the file is loaded through [Set.Load], which omits warnings that depend on other files
-	inSet           bool
+	name            string
+	set             *Set
 	entries         []Entry
 	partialWarnings []string // the warnings that permissions may be missing; any of them sets [File.Partial]
 	warnings        []string // all warnings that are not in partialWarnings
@@ -81,12 +79,6 @@ type loader struct {
 	continuationLine      int // the line number after a command line that ends with a backslash
 
 	commandLines map[int]bool // the skipped lines that start or continue a command
-}
-
-// Load reads a whole ACL file, or rejects it. If the format is empty, it is detected from the name and the content. The
-// error lists up to 100 problems, most in the form "name:line: text".
-func Load(r io.Reader, name string, format Format) (*File, error) {
-	return (&loader{name: name, set: NewSet()}).loadFile(r, format)
 }
 
 // loadFile loads the file and assembles its entries and warnings.
@@ -107,15 +99,12 @@ func (l *loader) loadFile(r io.Reader, format Format) (*File, error) {
 				l.skipped,
 			))
 	}
-	if len(l.entries) == 0 && !l.inSet {
-		warnings = append(warnings, l.name+" has no ACLs")
-	}
 	return &File{
 		Entries: l.entries, Warnings: warnings, Partial: len(l.partialWarnings) > 0, KafkaUsers: l.kafkaUsers,
 	}, nil
 }
 
-// Read is [Load] for a known format. It cannot return warnings, so it rejects a file for which Load would set
+// Read loads one file of a known format. It cannot return warnings, so it rejects a file for which [Set.Load] would set
 // [File.Partial].
 func Read(r io.Reader, name string, f Format) ([]Entry, error) {
 	if _, err := ParseInputFormat(string(f)); err != nil {

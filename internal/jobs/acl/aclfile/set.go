@@ -34,12 +34,11 @@ func NewSet() *Set {
 	return &Set{users: map[userKey]definition{}, listedResources: map[listingKey]definition{}}
 }
 
-// Load loads the next file of the set, as the function [Load] does. It omits two warnings that depend on the other
-// files, and leaves them to the caller: that the file has no ACLs, and that the superUsers of a Strimzi Kafka resource
-// are not read.
+// Load reads the whole next file of the set, or rejects it. If the format is empty, it is detected from the name and
+// the content. The error lists up to 100 problems, most in the form "name:line: text".
 func (s *Set) Load(r io.Reader, name string, format Format) (*File, error) {
 	saved := *s
-	file, err := (&loader{name: name, set: s, inSet: true}).loadFile(r, format)
+	file, err := (&loader{name: name, set: s}).loadFile(r, format)
 	if err != nil {
 		// Undo the effects of the rejected file. The saved copy shares the maps, so they need cleaning too.
 		*s = saved

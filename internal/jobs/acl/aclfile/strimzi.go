@@ -111,11 +111,7 @@ func (s *strimziReader) checkOtherKind(n *yaml.Node, kind string, fields mapping
 				shorten(kind), adviceSaveListing(),
 			)
 		}
-	case kind == "Kafka":
-		isSuperUsers := func(key string, value *yaml.Node) bool { return key == "superUsers" && len(value.Content) > 0 }
-		if found := s.find(n, isSuperUsers); found != nil && !s.inSet {
-			s.warn(found.Line, "superUsers are not ACLs and are not read: set super.users in the broker properties")
-		}
+	case kind == "Kafka": // it has the broker's settings, and no ACLs
 	case !knownGroup && s.firstTime("kind "+kind):
 		s.warn(n.Line, "resources of kind %q (%q) are left out: ACLs are read only from KafkaUser resources",
 			shorten(kind), shorten(apiGroup))

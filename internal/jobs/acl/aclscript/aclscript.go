@@ -97,12 +97,7 @@ func Is(name string, text []byte) bool {
 }
 
 // Read reads a whole script or refuses it. Each problem and warning begins with name:line.
-func Read(name, text string) (*Script, error) {
-	return ReadWith(name, text, Options{})
-}
-
-// ReadWith is [Read] for a script whose environment or arguments are known.
-func ReadWith(name, text string, o Options) (*Script, error) {
+func Read(name, text string, o Options) (*Script, error) {
 	return read(name, text, o, map[string]bool{})
 }
 

@@ -16,9 +16,9 @@ func withGrants(text string) string {
 
 func read(t *testing.T, text string, o aclscript.Options) *aclscript.Script {
 	t.Helper()
-	script, err := aclscript.ReadWith("a.sh", withGrants(text), o)
+	script, err := aclscript.Read("a.sh", withGrants(text), o)
 	if err != nil {
-		t.Errorf("ReadWith(%q) = %v, want no error", text, err)
+		t.Errorf("Read(%q) = %v, want no error", text, err)
 		return &aclscript.Script{}
 	}
 	return script
@@ -32,14 +32,14 @@ func wantTopics(t *testing.T, text string, o aclscript.Options, want string) {
 		topics = append(topics, c.Args["topic"]...)
 	}
 	if got := strings.Join(topics, " "); got != want || script.Partial {
-		t.Errorf("ReadWith(%q) = topics %q and unread %v, want %q and nothing unread", text, got, script.Unread, want)
+		t.Errorf("Read(%q) = topics %q and unread %v, want %q and nothing unread", text, got, script.Unread, want)
 	}
 }
 
 func wantRefusal(t *testing.T, text string, o aclscript.Options, want string) {
 	t.Helper()
-	if _, err := aclscript.ReadWith("a.sh", withGrants(text), o); err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("ReadWith(%q) = %v, want an error with %q", text, err, want)
+	if _, err := aclscript.Read("a.sh", withGrants(text), o); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("Read(%q) = %v, want an error with %q", text, err, want)
 	}
 }
 
@@ -213,7 +213,7 @@ GRANT t`, aclscript.Options{})
 func TestUnknownWrapperMakesAScriptPartial(t *testing.T) {
 	for _, text := range []string{"$RUN GRANT t", "./wrapper sh -c 'GRANT t'", "f() { GRANT $1; }; f a; export -f f"} {
 		if !read(t, text, aclscript.Options{}).Partial {
-			t.Errorf("ReadWith(%q).Partial = false, want true", text)
+			t.Errorf("Read(%q).Partial = false, want true", text)
 		}
 	}
 }
@@ -268,7 +268,7 @@ func FuzzAnyTextIsReadOrRefusedWithAReason(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		if _, err := aclscript.Read("a.sh", text); err != nil && strings.Contains(err.Error(), "followed: runtime error") {
+		if _, err := aclscript.Read("a.sh", text, aclscript.Options{}); err != nil && strings.Contains(err.Error(), "followed: runtime error") {
 			t.Errorf("Read(%q) = %v, want no crash", text, err)
 		}
 	})

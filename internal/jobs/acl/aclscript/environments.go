@@ -27,7 +27,7 @@ func NewReader(name, text string, linesAbove int) *Reader {
 	return &Reader{name: name, text: text, linesAbove: linesAbove, lookedUp: map[string]bool{}, scripts: map[environment]*Script{}}
 }
 
-// Read is [ReadWith] with [Options.Env] and [Options.AnyUnknown]. Calls can share their result, so it must not be changed.
+// Read is [Read] with [Options.Env] and [Options.AnyUnknown]. Calls can share their result, so it must not be changed.
 func (r *Reader) Read(env map[string]string, anyUnknown bool) (*Script, error) {
 	if script := r.scripts[r.noticed(env, anyUnknown)]; script != nil {
 		return script, nil

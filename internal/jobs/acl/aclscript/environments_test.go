@@ -15,7 +15,7 @@ func wantSameAsSingleReadings(t *testing.T, text string, starts []aclscript.Opti
 	reader := aclscript.NewReader("s.sh", text, 0)
 	for _, o := range starts {
 		got, err := reader.Read(o.Env, o.AnyUnknown)
-		want, wantErr := aclscript.ReadWith("s.sh", text, o)
+		want, wantErr := aclscript.Read("s.sh", text, o)
 		if !reflect.DeepEqual(got, want) || fmt.Sprint(err) != fmt.Sprint(wantErr) {
 			t.Fatalf("Read(%v, %t) = %+v, %v, want %+v, %v, for\n%s", o.Env, o.AnyUnknown, got, err, want, wantErr, text)
 		}

@@ -67,7 +67,7 @@ const (
 // with an error, and only the calls after a check that the reader assumes to pass.
 func (r *realShell) compare(text string, o aclscript.Options) (result verdict, details string) {
 	const minEnvironments, maxEnvironments = 3, 8
-	script, err := aclscript.ReadWith("script", text, o)
+	script, err := aclscript.Read("script", text, o)
 	if err != nil {
 		if strings.Contains(err.Error(), "runtime error") {
 			return different, err.Error()

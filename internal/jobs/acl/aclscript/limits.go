@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Limits of one script. Beyond maxWork or maxFrames the reader panics with the reason, which [ReadWith] returns as an error.
+// Limits of one script. Beyond maxWork or maxFrames the reader panics with the reason, which [Read] returns as an error.
 const (
 	maxBytes     = 16 << 20
 	maxWork      = 128 << 20 // bytes of parsed and expanded text, and stepWork for each word and statement

@@ -15,17 +15,8 @@ import (
 
 // This file reads a lab's acl-file as the ACL commands read their arguments, with the lab's config-file as --properties.
 
-// ReadWhole reads a file or directory of ACLs, and refuses it if the cluster would not apply exactly those.
-func ReadWhole(path string) ([]Entry, error) {
-	setup, err := readACLFile(path, nil, true)
-	if err != nil {
-		return nil, err
-	}
-	return setup.Entries, nil
-}
-
-// readACLFile is [ReadWhole] with a broker's settings. If they are nil, it takes those among the files. A path that is
-// not trusted cannot lead to further files.
+// readACLFile reads a file or directory of ACLs, and refuses it if the cluster would not apply exactly those. If the
+// broker's settings are nil, it takes those among the files. A path that is not trusted cannot lead to further files.
 func readACLFile(path string, config *serverconfig.Config, isTrusted bool) (*Setup, error) {
 	r, err := newReader(Options{Files: []string{path}, IgnoreSettings: config != nil})
 	if err != nil {

@@ -27,7 +27,7 @@ func calls(t *testing.T, path string) (all []string, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	script, err := aclscript.Read(path, strings.ReplaceAll(string(text), "\r\n", "\n"))
+	script, err := aclscript.Read(path, strings.ReplaceAll(string(text), "\r\n", "\n"), aclscript.Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -221,7 +221,7 @@ func TestScriptThatRunsOtherCodeIsPartial(t *testing.T) {
 		"docker exec k sh -c 'sleep 1'": false, "/opt/kafka/bin/kafka-cluster.sh cluster-id": false, "./kafka-cluster.sh": true,
 		"kafka-metadata-quorum.sh describe": false, "$KAFKA_BIN/kafka-features.sh describe": false, "kafka-run-class.sh Main": true,
 	} {
-		s, err := aclscript.Read("a.sh", grant+"--topic t\n"+line)
+		s, err := aclscript.Read("a.sh", grant+"--topic t\n"+line, aclscript.Options{})
 		if err != nil || s.Partial != want || strings.Contains(strings.Join(s.Warnings, ""), "a.sh:2: the code") != want {
 			t.Errorf("%s = %+v, %v, want Partial %v", line, s, err, want)
 		}

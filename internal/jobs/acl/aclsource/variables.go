@@ -54,7 +54,7 @@ func (in *input) dependsOn(name string, run scriptRun) bool {
 		o.HasArgs = true
 		o.Args = slices.Repeat([]string{aclscript.Unknown("$" + name)}, int(position))
 	}
-	without, err := aclscript.ReadWith(in.name(), string(in.text), o)
+	without, err := aclscript.Read(in.name(), string(in.text), o)
 	return err != nil || !sameChanges(run.Script, without)
 }
 

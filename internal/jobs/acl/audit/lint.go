@@ -74,14 +74,9 @@ type LintOptions struct {
 	Progress func(done, total int)
 }
 
-// Lint is [LintWith] for Kafka 4.4. Set dualStack if clients may connect over IPv6.
-func Lint(acls []acl.Binding, dualStack bool, progress func(done, total int)) []Finding {
-	return LintWith(acls, LintOptions{DualStack: dualStack, Progress: progress})
-}
-
-// LintWith finds ACLs that cannot work as they seem to, or are redundant. Pass the ACLs as they are stored, not the
+// Lint finds ACLs that cannot work as they seem to, or are redundant. Pass the ACLs as they are stored, not the
 // result of [acl.WithoutCIDRMatching]. The findings are in the order of the ACLs.
-func LintWith(acls []acl.Binding, o LintOptions) []Finding {
+func Lint(acls []acl.Binding, o LintOptions) []Finding {
 	o.NoCIDRAdvice = o.NoCIDRAdvice || o.NoCIDRMatching
 	l := linter{
 		LintOptions: o,
@@ -121,7 +116,7 @@ func LintWith(acls []acl.Binding, o LintOptions) []Finding {
 	return l.findings
 }
 
-// linter holds the state of one call of [LintWith]. Its methods identify an ACL by its index in acls.
+// linter holds the state of one call of [Lint]. Its methods identify an ACL by its index in acls.
 type linter struct {
 	LintOptions
 

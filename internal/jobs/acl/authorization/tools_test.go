@@ -127,7 +127,7 @@ func (o *kafkaObservation) toolsBlindTo(t *testing.T, set aclSet, i int) (tools 
 		tools = append(tools, "matrix")
 	}
 	noEffectCodes := []audit.Code{audit.NoEffect, audit.Hidden, audit.Implied, audit.OtherOperation}
-	for _, finding := range audit.Lint(set, false, nil) {
+	for _, finding := range audit.Lint(set, audit.LintOptions{}) {
 		if finding.Rule == i && slices.Contains(noEffectCodes, finding.Code) && !strings.Contains(finding.Text, "allows only the implied") {
 			tools = append(tools, "lint")
 		}

@@ -19,7 +19,7 @@ func allowRead(principal, host, name string) acl.Binding {
 
 // planAndReopen plans a lab for the ACLs and properties, formats the plan as a lab file, and opens that file.
 func planAndReopen(rules []acl.Binding, properties map[string]string) (*Book, error) {
-	setup, err := Plan(Source{Name: "x", Rules: rules, Properties: properties})
+	setup, err := planSource(Source{Name: "x", Rules: rules, Properties: properties})
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func TestAnyTextInAnACLSurvivesTheLabFile(t *testing.T) {
 }
 
 func TestPlanReportsAllProblemsOfASource(t *testing.T) {
-	_, err := Plan(Source{Name: "x", Properties: map[string]string{
+	_, err := planSource(Source{Name: "x", Properties: map[string]string{
 		"listeners": "nonsense,CLIENTS://:9092,SSL://:70000,PLAINTEXT://:1,PLAINTEXT://:2", "super.users": "alice", "ssl.principal.mapping.rules": `RULE:^(?=x)$/$1/`,
 	}})
 	if err == nil {
@@ -119,7 +119,7 @@ func TestASourceBeyondTheLimitsIsRefusedWithTheLimit(t *testing.T) {
 		for i := range rules {
 			rules[i] = allowRead(fmt.Sprint("User:u", i), "*", "orders")
 		}
-		if _, err := Plan(Source{Name: "x", Rules: rules}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := planSource(Source{Name: "x", Rules: rules}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%d ACLs: %v, want %q", n, err, want)
 		}
 	}

@@ -307,7 +307,7 @@ func TestARunPassesOnlyIfItExercisedOneOfItsACLs(t *testing.T) {
 
 func TestAdvertisedListenersAreNotDroppedSilently(t *testing.T) {
 	for _, protocols := range []string{"APPS:SSL", "APPS:SSL,PLAINTEXT:PLAINTEXT"} {
-		_, err := Plan(Source{Name: "x", Rules: []acl.Binding{allowRead("User:ann", "*", "a")}, Properties: map[string]string{
+		_, err := planSource(Source{Name: "x", Rules: []acl.Binding{allowRead("User:ann", "*", "a")}, Properties: map[string]string{
 			"advertised.listeners": "APPS://kafka:9093", "listener.security.protocol.map": protocols,
 		}})
 		if err == nil || !strings.Contains(err.Error(), "--set listeners=") {

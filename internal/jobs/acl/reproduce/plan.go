@@ -23,17 +23,10 @@ type Source struct {
 	Name       string // the name of the lab
 	Rules      []acl.Binding
 	Properties map[string]string // a broker's server.properties
-	// RulesFile is the path by which the lab file refers to the ACL file. If it is empty, the lab gets a copy of the
-	// ACLs.
-	RulesFile string
 
 	// Unapplied lists those of the Rules that the cluster does not apply, such as the ACLs of a paused KafkaUser. The lab
 	// omits them.
 	Unapplied []acl.Binding
-
-	// KafkaVersion is the release that the cluster runs, such as 3.9.1. If it is empty, it is inferred from the
-	// properties, or 4.4 is assumed.
-	KafkaVersion string
 }
 
 // Setup describes a lab that reproduces a cluster's ACLs. In the names of its fields, "rule" means ACL.
@@ -46,9 +39,8 @@ type Setup struct {
 	Subnets   []topology.Subnet
 	Users     []topology.User
 	// Topics is left empty by [Plan], because Kafka checks authorization before it checks that a topic exists.
-	Topics    []topology.Topic
-	Rules     []acl.Binding // the ACLs that the lab creates, which excludes those in Omitted
-	RulesFile string
+	Topics []topology.Topic
+	Rules  []acl.Binding // the ACLs that the lab creates, which excludes those in Omitted
 	// KafkaVersion is the release that the cluster runs, or "" if it is not known.
 	KafkaVersion string
 	Expect       []Row
@@ -88,20 +80,6 @@ const (
 	MaxPrincipals = 20_000
 )
 
-// Plan plans the lab for a cluster's ACLs. The same source always gives the same setup. The error joins the problems of
-// the source.
-func Plan(source Source) (*Setup, error) {
-	version, err := kafkaversion.ForFiles(source.KafkaVersion, &serverconfig.Config{Properties: source.Properties})
-	if err != nil {
-		return nil, err
-	}
-	config, err := serverconfig.FromMap(source.Properties)
-	if err != nil {
-		return nil, withSourceProblems(source, err)
-	}
-	return PlanFor(source, config, version, nil)
-}
-
 // withSourceProblems returns err, which may be nil, joined with the problems of the source's ACLs. If there is any
 // error, it also adds the problems of super.users, so that the user sees all problems together.
 func withSourceProblems(source Source, err error) error {
@@ -114,15 +92,15 @@ func withSourceProblems(source Source, err error) error {
 	return err
 }
 
-// PlanFor is like [Plan], for properties that are already resolved and a Kafka version that was determined elsewhere,
-// such as from a live cluster. It modifies config. The warnings from reading the source become notes.
-func PlanFor(
+// Plan plans the lab for a cluster's ACLs. The same source always gives the same setup. It modifies config. The warnings
+// from reading the source become notes, and the error joins the source's problems.
+func Plan(
 	source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string,
 ) (*Setup, error) {
 	return planWithClients(source, config.ForUsers(), version, warnings, nil)
 }
 
-// planWithClients is like [PlanFor], and also gives the lab a user for each of the given client identities.
+// planWithClients is like [Plan], and also gives the lab a user for each of the given client identities.
 func planWithClients(
 	source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string, clients []identity,
 ) (*Setup, error) {
@@ -236,9 +214,6 @@ func (s *Setup) splitACLs(source Source, config *serverconfig.Config, version ka
 	}
 	if repeated := len(source.Rules) - len(distinct); repeated > 0 {
 		s.addNote("repeated ACLs (%d) count once", repeated)
-	}
-	if len(s.Rules) == len(source.Rules) {
-		s.RulesFile = source.RulesFile
 	}
 }
 

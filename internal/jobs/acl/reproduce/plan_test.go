@@ -10,18 +10,22 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/base/cidr"
+	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // exampleSource returns the source in examples/acls.
 func exampleSource(t *testing.T) Source {
 	t.Helper()
-	rules, err := ReadRules("../../../../examples/acls/acls.txt")
+	setup, err := aclsource.Load(t.Context(), aclsource.Options{Files: []string{"../../../../examples/acls/acls.txt"}})
 	if err != nil {
 		t.Fatal(err)
 	}
+	rules := setup.ACLs
 	p, err := javaprops.Load("../../../../examples/acls/server.properties")
 	if err != nil {
 		t.Fatal(err)
@@ -31,7 +35,7 @@ func exampleSource(t *testing.T) Source {
 
 func mustPlan(t *testing.T, s Source) *Setup {
 	t.Helper()
-	setup, err := Plan(s)
+	setup, err := planSource(s)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,4 +199,17 @@ func TestDeletingAnACLLeavesTheExpectationsOfOthersValid(t *testing.T) {
 			}
 		}
 	}
+}
+
+// planSource plans the lab for a source whose properties are not resolved yet.
+func planSource(source Source) (*Setup, error) {
+	version, err := kafkaversion.ForFiles("", &serverconfig.Config{Properties: source.Properties})
+	if err != nil {
+		return nil, err
+	}
+	config, err := serverconfig.FromMap(source.Properties)
+	if err != nil {
+		return nil, withSourceProblems(source, err)
+	}
+	return Plan(source, config, version, nil)
 }

@@ -75,7 +75,7 @@ func (r *replayPlanner) addNote(format string, args ...any) {
 }
 
 // PlanReplay plans a scenario in which the clients of a snapshot connect and a broker restarts. If the source has ACLs,
-// the lab also has everything that [PlanFor] plans. If config has no listeners, those of the snapshot are used.
+// the lab also has everything that [Plan] plans. If config has no listeners, those of the snapshot are used.
 // PlanReplay modifies config.
 func PlanReplay(
 	source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string, p Population,

@@ -29,8 +29,8 @@ const (
 )
 
 // Files returns the lab file, under the given name, and then its side files. A large lab keeps its ACLs, users and
-// expectations in JSON-lines files that are named after the lab file. Unless RulesFile is set, Files also loads the
-// files as a test, and returns an error if they cannot be used.
+// expectations in JSON-lines files that are named after the lab file. Files also loads the files as a test, and
+// returns an error if they cannot be used.
 func (s *Setup) Files(name string) ([]File, error) {
 	files := []File{{Name: name}}
 	if len(s.Expect)+len(s.Rules)+len(s.Omitted) <= maxInlineRows {
@@ -47,10 +47,6 @@ func (s *Setup) Files(name string) ([]File, error) {
 			sideFileNames[f.key] = f.Name
 		}
 		files[0].Content = s.yaml(sideFileNames)
-	}
-	// The files cannot be read back: RulesFile is relative to a directory that only the caller knows.
-	if s.RulesFile != "" {
-		return files, nil
 	}
 	if err := readBack(files); err != nil {
 		return nil, fmt.Errorf("the lab file for this input cannot be used:\n%w", err)
@@ -80,9 +76,7 @@ func (s *Setup) sideFiles(base string) ([]sideFile, error) {
 	acls := func(bindings []acl.Binding) func(*bytes.Buffer) error {
 		return func(b *bytes.Buffer) error { return aclfile.Write(b, aclfile.JSONLines, bindings) }
 	}
-	if s.RulesFile == "" {
-		add("acl-file", ".acls", acls(s.Rules))
-	}
+	add("acl-file", ".acls", acls(s.Rules))
 	add("omitted-acl-file", ".omitted", acls(s.Omitted))
 	add("user-file", ".users", s.writeUserLines)
 	add("expect-file", ".expect", s.writeExpectLines)

@@ -39,9 +39,6 @@ func (s *Setup) yaml(sideFileNames map[string]string) []byte {
 			line("  %s: {partitions: %d}", textfmt.YAMLQuote(t.Name), t.Partitions)
 		}
 	}
-	if s.RulesFile != "" {
-		line("\nacl-file: %s", textfmt.YAMLQuote(s.RulesFile))
-	}
 	if len(sideFileNames) > 0 {
 		line("\n# JSON lines. The number of an ACL is its line in acl-file.")
 		for _, key := range slices.Sorted(maps.Keys(sideFileNames)) {
@@ -146,7 +143,7 @@ func (s *Setup) writeUsers(line printer) {
 }
 
 func (s *Setup) writeACLs(line printer) {
-	if len(s.Rules) > 0 && s.RulesFile == "" {
+	if len(s.Rules) > 0 {
 		line("\nacls:")
 		for _, b := range s.Rules {
 			line("  - {%s}", aclFields(b))

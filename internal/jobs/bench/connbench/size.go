@@ -16,9 +16,6 @@ var ErrNoProposal = errors.New("no limit is proposed")
 // ErrNeedsMemory is the error of a [MeasureSize] without [SizeOptions.Memory] whose target is not a JVM.
 var ErrNeedsMemory = errors.New("the broker is not a JVM, so no heap size bounds its memory")
 
-// DefaultRecordSize is the default of [SizeOptions.RecordSize].
-const DefaultRecordSize = sizing.DefaultRecordSize
-
 // SizeOptions says how much memory a broker may use, and how to measure the cost of its connections.
 type SizeOptions struct {
 	Options // must have one target, with TLS and a PID; Steps is ignored, and a short Settle is extended
@@ -45,7 +42,7 @@ type SizeOptions struct {
 	// Pause freezes the target while it calls during. If it is nil, the verification's producers meet no pause.
 	Pause func(ctx context.Context, during func()) error
 	// RecordSize is the size in bytes of the request that each connection to Apache Kafka holds, in the proposal and in
-	// the verification. 0 means [DefaultRecordSize], or less if message.max.bytes requires that.
+	// the verification. 0 means [sizing.DefaultRecordSize], or less if message.max.bytes requires that.
 	RecordSize int
 }
 
