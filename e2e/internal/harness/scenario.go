@@ -2,6 +2,7 @@ package harness
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -13,22 +14,38 @@ type ScenarioRun struct {
 	Scenarios []struct {
 		File, Outcome, Message, Lab string
 		Seconds                     float64
-		Steps                       []struct {
-			Causes, Notes []string
-			CauseDetails  []Cause
-			CloseReasons  map[string]int
-		}
-		StepsInFile     int
-		Unchecked       []string
-		Limits          Limits
-		Replaced        []ReplacedKey
-		AfterLastChange *struct {
+		Steps                       []StepRun
+		StepsInFile                 int
+		Unchecked                   []string
+		Limits                      Limits
+		Replaced                    []ReplacedKey
+		AfterLastChange             *struct {
 			Step    int
 			Seconds map[string]float64
 		}
 		Repeated *struct{ Groups []string }
 	}
 	Comparisons []struct{ Rows [][]string }
+}
+
+// StepRun holds the fields of a step's result that tests check.
+type StepRun struct {
+	Notes        []string
+	CauseDetails []Cause
+	Causes       []string `json:"-"` // the texts of CauseDetails, apart from them so that tests can compare those whole
+	CloseReasons map[string]int
+}
+
+// UnmarshalJSON also fills Causes.
+func (s *StepRun) UnmarshalJSON(data []byte) error {
+	type fields StepRun
+	var texts struct{ CauseDetails []struct{ Text string } }
+	err := errors.Join(json.Unmarshal(data, (*fields)(s)), json.Unmarshal(data, &texts))
+	s.Causes = nil
+	for _, c := range texts.CauseDetails {
+		s.Causes = append(s.Causes, c.Text)
+	}
+	return err
 }
 
 // ReplacedKey is a key of a config file that the lab replaced.

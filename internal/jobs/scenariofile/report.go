@@ -37,8 +37,8 @@ func (s *StepResult) table() report.Table {
 // attach adds the step's conditions and latencies to the report.
 func (s *StepResult) attach(clients []topology.Clients, tallies verdict.Tallies) {
 	report.Attach(s.table())
-	if len(s.Causes) > 0 {
-		report.Attach(report.Causes(s.Causes))
+	if len(s.CauseDetails) > 0 {
+		report.Attach(report.Causes(s.Causes()))
 	}
 	scale := fleet.NewHistogram()
 	latencies := verdict.Latencies()

@@ -79,9 +79,8 @@ type StepResult struct {
 	Notes   []string              `json:"notes,omitempty"`
 	// Change describes what the step has changed.
 	Change string `json:"change,omitempty"`
-	// CauseDetails explain a step that did not pass, the likeliest first. Causes has their texts.
+	// CauseDetails explain a step that did not pass, the likeliest first.
 	CauseDetails []verdict.Cause `json:"causeDetails,omitempty"`
-	Causes       []string        `json:"causes,omitempty"`
 	// CloseReasons counts the connections that brokerlab's brokers refused or closed, by their reasons, if the step did
 	// not pass.
 	CloseReasons map[string]int `json:"closeReasons,omitempty"`
@@ -90,6 +89,15 @@ type StepResult struct {
 
 	undecidedModels []string      // see [verdict.UndecidedModels]
 	downtime        time.Duration // the longest downtime of the brokerlab brokers that the step has started
+}
+
+// Causes returns the texts of the step's causes.
+func (s *StepResult) Causes() []string {
+	var texts []string
+	for _, c := range s.CauseDetails {
+		texts = append(texts, c.Text)
+	}
+	return texts
 }
 
 // Text is the step as the terminal shows it. The notes of a step that did not pass are in its message instead.

@@ -27,7 +27,7 @@ func (r *run) explain(j *judgement, found cause.Findings) {
 	case j.cpuShortage == nil:
 	case isExcused || j.isFencedByLoad:
 		r.step.Notes = slices.Insert(r.step.Notes, 0, shortageNote(j.cpuShortage))
-	case len(r.step.Causes) == 0 && (groups.MayLackCPU(j.cpuWait) || hasTimeouts):
+	case len(r.step.CauseDetails) == 0 && (groups.MayLackCPU(j.cpuWait) || hasTimeouts):
 		r.step.note("meanwhile, " + j.cpuShortage.Evidence)
 	}
 	r.describeProblems(j.problems)
@@ -42,9 +42,6 @@ func (r *run) reportCauses(found []verdict.Finding) (others []string) {
 	}
 	selected, observed := failure.SelectCauses(found)
 	r.step.CauseDetails = selected
-	for _, c := range selected {
-		r.step.Causes = append(r.step.Causes, c.Text)
-	}
 	for _, c := range observed {
 		others = append(others, "also: "+c.Text)
 	}
@@ -64,7 +61,7 @@ func firstLines(lines []string, noun string) []string {
 // connected. Connections that were open can survive a change that keeps new ones out.
 func (r *run) withoutCause() []string {
 	checks := slices.DeleteFunc(r.step.unmetChecks(), func(u verdict.Unmet) bool { return u.Condition == nil })
-	if r.step.Outcome != outcome.Failed || len(checks) == 0 || len(r.step.Causes) > 0 {
+	if r.step.Outcome != outcome.Failed || len(checks) == 0 || len(r.step.CauseDetails) > 0 {
 		return nil
 	}
 	lines := []string{"no cause was found"}
@@ -116,7 +113,7 @@ func (r *run) describeProblems(lines []string) {
 			lines = append(lines, c.Problem(r.Result.File))
 		}
 	}
-	explanation := slices.Concat(firstLines(r.step.Causes, "causes"), r.withoutCause(), r.overshootHints())
+	explanation := slices.Concat(firstLines(r.step.Causes(), "causes"), r.withoutCause(), r.overshootHints())
 	r.step.Message = strings.Join(slices.Concat(lines, explanation, r.step.Notes), "\n")
 }
 

@@ -106,7 +106,7 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 func addMessage(text *strings.Builder, result *scenariofile.Result) {
 	var causes []string
 	if n := len(result.Steps); n > 0 {
-		causes = result.Steps[n-1].Causes
+		causes = result.Steps[n-1].Causes()
 	}
 	for line := range strings.Lines(report.Clean(result.Message)) {
 		line = strings.TrimRight(line, "\n")

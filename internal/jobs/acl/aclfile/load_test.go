@@ -41,7 +41,7 @@ func readsOrders(principal string) acl.Binding {
 	return newBinding(acl.Topic, "orders", acl.Literal, principal, "*", acl.Read, acl.Allow)
 }
 
-func TestAFileWithoutACLsGetsAWarning(t *testing.T) {
+func TestAFileMayHaveNoACLs(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{
 		"acls.txt": "", "standard input": "\n", "acls.json": "[]", "acls.csv": csvHeader, "a.tfstate": terraformState(), "users.yml": "users: {}\n",
