@@ -34,7 +34,7 @@ SERIAL := -p 1 -count=1
 SIDE_BY_SIDE := -p 4
 
 .DEFAULT_GOAL := help
-.PHONY: help deps kafka kafka-3 client-libraries build install demo test test-more test-long quick lint vet generate fresh compat compat-baseline compile
+.PHONY: help deps kafka kafka-3 client-libraries build install demo test test-more test-long quick lint deadcode vet generate fresh compat compat-baseline compile
 .PHONY: unit race root jobs scenarios peers e2e clients bench bench-kafka bench-front-door docs fuzz soak cross package image release clean FORCE
 .PHONY: long/cross long/fuzz long-deps
 
@@ -78,9 +78,9 @@ test: ## all unit tests, and a real run of each of the three jobs; ends with the
 	@NOT_RUN="the linter, the race detector and most black-box tests (make test-more runs them)" \
 		scripts/test.sh $@ deps build compile+kafka+client-libraries fresh compat unit root jobs
 
-test-more: ## the rest of what CI runs: the linter, the race detector, the other suites, Kafka comparisons and black-box tests; PARTS="lint race" selects targets
+test-more: ## the rest of what CI runs: the linter, deadcode, the race detector, the other suites, Kafka comparisons and black-box tests; PARTS="lint race" selects targets
 	@NOT_RUN="$(if $(PARTS),the parts other than $(PARTS); )cross builds and fuzzing (make test-long runs them)" SKIP_JOBS=1 \
-		scripts/test.sh $@ deps build $(if $(PARTS),kafka+client-libraries $(PARTS),lint+kafka+client-libraries compile race scenarios peers e2e)
+		scripts/test.sh $@ deps build $(if $(PARTS),kafka+client-libraries $(PARTS),lint+kafka+client-libraries deadcode compile race scenarios peers e2e)
 
 # The fuzz targets of input from untrusted clients. make fuzz runs all targets, and their seeds are unit tests.
 UNTRUSTED := ^\./(broker(/protocol|/internal/(wire|sasl|network))?|internal/kafka/(principal|jaas)) Fuzz
@@ -124,6 +124,9 @@ quick: build vet ## the two-minute subset: vet and short unit tests
 
 lint: ## run the linter
 	$(FEWER_GCS) $$($(FEWER_GCS) scripts/tool.sh golangci-lint) run ./...
+
+deadcode: ## fail for functions that nothing reaches, or in internal packages only tests
+	@scripts/deadcode.sh
 
 vet: ## go vet on all packages
 	$(GO) vet ./...

@@ -19,7 +19,7 @@ jobs:
       matrix:
         make:
           - test
-          - test-more PARTS="lint race"
+          - test-more PARTS="lint deadcode race"
           - test-more PARTS="compile scenarios peers e2e"
     steps:
       - uses: actions/checkout@v7
