@@ -41,7 +41,7 @@ func (d *draft) writeNode(line printer) {
 	for _, key := range d.stores {
 		line(`      %s: "" # selects the lab's store, which matches its clients`, textfmt.YAMLQuote(key))
 	}
-	line("    # The file's values. A change needs your review, except behind \"present\".")
+	line("    # Review each change here. For \"present\", only adding or removing the key counts.")
 	if len(d.record) == 0 {
 		line("    accepted: {}")
 		return
