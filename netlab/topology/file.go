@@ -91,7 +91,7 @@ type FileNode struct {
 	// that is changed, added or removed is unchecked. "any" accepts every value of a key. With {}, a run prints the
 	// list.
 	Accepted map[string]Text `json:"accepted,omitzero"`
-	// Has no effect. Gates of 0.9.0 have it.
+	// Has no effect, and can be deleted.
 	AcceptedVersion int `json:"accepted-version,omitempty"`
 	// For broker and kafka: listeners in Kafka's form, such as SASL_SSL://:9095. Default: PLAINTEXT on 9092, SSL on
 	// 9093, SASL_PLAINTEXT on 9094 and SASL_SSL on 9095, each for IPv4 and IPv6.

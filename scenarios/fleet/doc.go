@@ -19,4 +19,6 @@
 // It does not retry, reconnect or look up leaders on its own, because specs count every connection. The clients of a
 // [Population], which scenario files use, do all that. They can also simulate applications ([App]), each with several
 // connections. [Workers] spreads a fleet over several processes.
+//
+// Only the names that the manual shows are stable. The others serve the built-in suites, and can change in any release.
 package fleet

@@ -18,4 +18,6 @@
 // package [github.com/brokerlab/brokerlab/scenarios/labtest].
 //
 // Most functions of this package return no error. They fail the current spec when something goes wrong.
+//
+// Only the names that the manual shows are stable. The others serve the built-in suites, and can change in any release.
 package stage

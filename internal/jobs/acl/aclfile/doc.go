@@ -1,7 +1,7 @@
 // Package aclfile reads and writes Kafka ACLs in the file formats of common tools, and so converts between them.
 //
-// [Set.Load] reads a whole file or rejects it, with an error that lists the problems by line. Content that is readable but
-// may be unexpected, such as a file without ACLs, gets a warning. Hosts are kept as written, even those that can never
+// [Set.Load] reads a whole file or rejects it, with an error that lists the problems by line. Content that is readable
+// but unexpected, such as an unknown column, gets a warning. Hosts are kept as written, even those that can never
 // match. Tables and JSON or YAML lists are read by the names of their columns and fields (columns.go), whichever tool
 // wrote them. [Export] fails on ACLs that a format cannot express, and names them. It never drops an ACL or widens a
 // host to "*". Input is limited by [MaxACLs], [MaxBytes] and [MaxYAMLBytes].

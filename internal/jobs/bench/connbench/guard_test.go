@@ -52,7 +52,7 @@ func TestThePartsOfPlansAddUpToThem(t *testing.T) {
 	}
 }
 
-// The counts at which Kafka 4.4.0 ran out of heap are those of docs/performance.md and of [targetOutOfMemory].
+// The counts at which Kafka 4.4.0 ran out of heap are those of docs/internals/benchmark.md and of [targetOutOfMemory].
 func TestTheRoomOfAHeapIsSomewhatBelowWhatFilledIt(t *testing.T) {
 	t.Parallel()
 	for mebibytes, full := range map[int64]int{256: 1455, 512: 6143, 1024: 15524} {
