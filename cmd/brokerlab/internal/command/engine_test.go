@@ -16,7 +16,7 @@ func TestEngineWithInvalidFlagsExitsWithTwo(t *testing.T) {
 		"--listen :9192: brokers cannot connect to a wildcard":       "--listen :9192",
 		"--metadata 0.0.0.0:1: brokers cannot connect to a wildcard": "--metadata 0.0.0.0:1",
 		"already use ports 20650 to 20653":                           "--listen 127.0.0.1:20650 --metadata 127.0.0.1:20653",
-		"--set number 1":                                             "-o a",
+		"--set number 1":                                             "--set a",
 	} {
 		got := run(t, append([]string{"brokerlab", "engine"}, strings.Fields(args)...)...)
 		if got.code != 2 || !strings.Contains(got.errout, want) {
