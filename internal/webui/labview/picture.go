@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gaissmai/bart"
-
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -167,30 +165,6 @@ func cutFrom(cuts []netlab.Cut, name string) (others []string) {
 	return others
 }
 
-// origin is where a client address belongs.
-type origin struct {
-	name   string // as a node's box lists it
-	subnet *box   // nil for a node and for the router
-}
-
-func (r *reading) origins(p *picture) *bart.Table[origin] {
-	var all bart.Table[origin]
-	for _, b := range p.Subnets {
-		for _, prefix := range b.Prefixes {
-			all.Insert(prefix, origin{"subnets", b})
-		}
-	}
-	for _, b := range p.Nodes {
-		for _, prefix := range b.Prefixes {
-			all.Insert(prefix, origin{name: b.Name})
-		}
-	}
-	for _, a := range r.Status.Router {
-		all.Insert(netip.PrefixFrom(a, a.BitLen()), origin{name: "exposed ports"})
-	}
-	return &all
-}
-
 // count adds each connection to its node, and to the subnet that it comes from.
 func (r *reading) count(p *picture) {
 	origins, missing := r.origins(p), 0
@@ -201,7 +175,7 @@ func (r *reading) count(p *picture) {
 		}
 		for k := range t.Connections {
 			s := &t.Connections[k]
-			from, _ := origins.Lookup(s.Remote.Addr())
+			from := origins.lookup(s.Remote.Addr())
 			node.add(cmp.Or(from.name, "other addresses"), s.Inode == 0)
 			if from.subnet != nil {
 				from.subnet.add(node.Name, s.Inode == 0)

@@ -47,6 +47,15 @@ func TestClientsOfALoadBalancerCountOnceForTheirSubnet(t *testing.T) {
 	g.Expect(p.Nodes[0].Peers).To(Equal([]peer{{"exposed ports", 1}, {"lb", 2}, {"subnets", 1}}))
 }
 
+func TestAnAddressBelongsToItsLongestPrefix(t *testing.T) {
+	g, r := NewWithT(t), labOf(2)
+	r.Lab.Subnets[0].Prefixes = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("fd00:1::/64")}
+	r.connect(0, "10.1.1.1", "10.1.2.1", "[fd00:1::9]", "[fd00:2::9]", "198.51.100.1")
+	p := r.picture()
+	g.Expect([]int{p.Subnets[0].Count, p.Subnets[1].Count}).To(Equal([]int{2, 1}))
+	g.Expect(p.Nodes[0].Peers).To(Equal([]peer{{"other addresses", 2}, {"subnets", 3}}))
+}
+
 func TestALargeLabIsCollapsedWithoutHidingCutsAndImpairedLinks(t *testing.T) {
 	g, r := NewWithT(t), labOf(200)
 	r.Status.Cuts = []netlab.Cut{{A: "broker1", B: "s150"}}
