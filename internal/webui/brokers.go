@@ -62,18 +62,33 @@ func (Brokers) Table(sample *observe.Sample, values url.Values) (*Table, error) 
 	q.Saved = sample.Saved
 	matches, err := kafkalist.Matcher(q.DescribeFilter)
 	// Reject a query that needs data that the sample does not have.
-	err = cmp.Or(err, q.RefuseUnknown(q.fields, hasConnectTimes), q.RefuseCounters(openRows), q.refuseUnsampled())
+	err = cmp.Or(err, q.RefuseUnknown(q.fields, hasConnectTimes), q.refuseUnsampled())
 	if err != nil {
 		return nil, err
 	}
-	openRows = slices.DeleteFunc(openRows, func(r *observe.Row) bool { return !matches(r) })
+	arranger, err := q.Arranger(view.ProcessKeys, func() []target.Subnet { return sample.Subnets })
+	if err != nil {
+		return nil, err
+	}
+	found := view.Matches{Open: slices.DeleteFunc(openRows, func(r *observe.Row) bool { return !matches(r) })}
+	if needsHistory := q.Closed || q.GroupBy != ""; needsHistory && q.Saved == nil {
+		found.Closed = q.history(matches)
+		found.Partial = slices.ContainsFunc(q.brokers, func(b *observe.Broker) bool { return b.Closed == nil })
+	}
+	rows, err := arranger.Arrange(found)
+	if err != nil {
+		return nil, err
+	}
+	return q.table(rows, hasConnectTimes), nil
+}
+
+// table chooses the columns for the rows.
+func (q *tableQuery) table(rows *view.Rows, hasConnectTimes bool) *Table {
 	switch {
-	case q.GroupBy != "" && q.Saved != nil:
-		return q.groupTable(openRows, history.Of()) // with an empty history of closed connections
 	case q.GroupBy != "":
-		return q.groupTable(openRows, q.history(matches))
+		return q.groupTable(rows)
 	case q.Closed:
-		return q.connectionTable("closed connection", q.history(matches).Rows, view.ClosedKeys, view.ClosedPage)
+		return q.connectionTable("closed connection", rows, view.ClosedPage)
 	}
 	for _, b := range q.brokers {
 		for _, r := range b.Connections {
@@ -81,11 +96,9 @@ func (Brokers) Table(sample *observe.Sample, values url.Values) (*Table, error) 
 		}
 	}
 	if q.Saved != nil && q.Saved.Recording {
-		return q.connectionTable("row", openRows, view.RecordedKeys, strings.TrimPrefix(view.RecordedKeys, "node"))
+		return q.connectionTable("row", rows, strings.TrimPrefix(view.RecordedKeys, "node"))
 	}
-	// Drop the rows of an earlier saved list, which are kept only for comparison.
-	openRows = slices.DeleteFunc(openRows, (*observe.Row).Earlier)
-	return q.connectionTable("connection", openRows, view.ProcessKeys, view.OpenPage(q.fields, hasConnectTimes))
+	return q.connectionTable("connection", rows, view.OpenPage(q.fields, hasConnectTimes))
 }
 
 func (q *tableQuery) selectBrokers(lists []string) error {
@@ -152,14 +165,9 @@ func (q *tableQuery) history(matches func(*observe.Row) bool) *history.History {
 	return h
 }
 
-// sortedTable sorts rows as --sort does. Only the rows of the page that is shown are formatted.
-func sortedTable[T any](q *tableQuery, unit string, rows []*T, keys, shown view.Columns[T], links func(*T) Row) (*Table, error) {
-	order, err := keys.Order(q.Query)
-	if err != nil {
-		return nil, err
-	}
-	total := len(rows)
-	if rows = order(rows); len(rows) < total {
+// tableOf returns a table of rows, of which there were total before the limit. Only the rows that are shown are formatted.
+func tableOf[T any](q *tableQuery, unit string, rows []*T, total int, shown view.Columns[T], links func(*T) Row) *Table {
+	if len(rows) < total {
 		q.notes = append(q.notes, fmt.Sprintf("%d of %d are shown (limit).", len(rows), total))
 	}
 	t := &Table{Unit: unit, Total: len(rows), Omitted: total - len(rows), Notes: q.notes, Row: func(i int) Row {
@@ -172,41 +180,33 @@ func sortedTable[T any](q *tableQuery, unit string, rows []*T, keys, shown view.
 	for _, c := range shown {
 		t.Columns = append(t.Columns, Column{Title: c.Title, Sort: c.Name, Number: c.Number})
 	}
-	return t, nil
+	return t
 }
 
-func (q *tableQuery) connectionTable(unit string, rows []*observe.Row, keys, names string) (*Table, error) {
+func (q *tableQuery) connectionTable(unit string, rows *view.Rows, names string) *Table {
 	shown := view.Connections().Pick(names)
 	if len(q.brokers) > 1 {
 		shown = slices.Insert(shown, 0, view.Column[observe.Row]{Name: "node", Title: "Node", Text: func(r *observe.Row) string { return q.brokerByRow[r].Node() }})
 	}
-	return sortedTable(q, unit, rows, view.Connections().Pick(keys), shown, func(r *observe.Row) Row {
+	return tableOf(q, unit, rows.Connections, rows.Total, shown, func(r *observe.Row) Row {
 		b := q.brokerByRow[r]
 		return Row{Detail: detailQuery(b, r), Stale: b.Err != nil, Own: slices.Contains(b.Own, r)}
 	})
 }
 
-func (q *tableQuery) groupTable(open []*observe.Row, h *history.History) (*Table, error) {
-	grouping, err := q.Grouping(func() []target.Subnet { return q.sample.Subnets })
-	if err != nil {
-		return nil, err
-	}
-	partial := slices.ContainsFunc(q.brokers, func(b *observe.Broker) bool { return b.Closed == nil })
-	groups := grouping.Open(open, h, partial)
-	keys, shown := q.GroupColumns()
-	if q.Closed {
-		groups = grouping.Closed(h, partial)
-	} else if !groups.Exactness.Known && q.Saved == nil {
+func (q *tableQuery) groupTable(rows *view.Rows) *Table {
+	_, shown := q.GroupColumns()
+	if hasNoRates := !rows.Exactness.Known && q.Saved == nil; hasNoRates && !q.Closed {
 		shown = view.GroupCounts
 	}
-	columns := view.Groups(q.Query)
-	return sortedTable(q, "group", groups.All, columns.Pick(keys), columns.Pick(shown), func(g *history.Group) Row { return q.groupRow(g.Name) })
+	return tableOf(q, "group", rows.Groups, rows.Total, view.Groups(q.Query).Pick(shown), func(g *history.Group) Row { return q.groupRow(g.Name) })
 }
 
 // groupRow links a group to its connections, if a filter selects exactly those.
 func (q *tableQuery) groupRow(name string) Row {
 	row := Row{Stale: !slices.ContainsFunc(q.brokers, func(b *observe.Broker) bool { return b.Err == nil })}
-	if name == "" || protocol.Truncate(name+" ") != name+" " { // it may have been truncated
+	mayBeTruncated := protocol.Truncate(name+" ") != name+" "
+	if name == "" || mayBeTruncated || name != strings.TrimSpace(name) { // a filter loses its outer blanks
 		return row
 	}
 	switch q.GroupBy {

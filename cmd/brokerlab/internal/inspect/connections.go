@@ -3,7 +3,6 @@ package inspect
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -130,13 +129,13 @@ func (o *connectionsOptions) runList(ctx context.Context, env cli.Env) error {
 	case o.query.Closed:
 		return o.runClosed(ctx, env)
 	case o.query.Saved != nil && o.query.Saved.Recording:
-		keys, o.wide = view.RecordedKeys, false // it has no more details
+		o.wide = false // it has no more details
 	case len(o.Processes) > 0 || o.query.Saved != nil:
 		keys, f.Kernel, read = view.ProcessKeys, o.wide || o.format == cli.FormatJSON, observe.Describe
 	case o.wide:
 		keys, f.Kernel, read = view.WideKeys, true, observe.Describe
 	}
-	order, err := view.Connections().Pick(keys).Order(&o.query)
+	arranger, err := o.query.Arranger(keys, o.Subnets)
 	if err != nil {
 		return err
 	}
@@ -148,11 +147,11 @@ func (o *connectionsOptions) runList(ctx context.Context, env cli.Env) error {
 		}
 		return rows, err
 	})
-	if err := o.query.RefuseCounters(l.rows); err != nil {
+	rows, err := arranger.Arrange(view.Matches{Open: l.rows})
+	if err != nil {
 		return err
 	}
-	l.rows = slices.DeleteFunc(l.rows, (*observe.Row).Earlier)
-	l.total, l.rows = len(l.rows), order(l.rows)
+	l.total, l.rows = rows.Total, rows.Connections
 	l.coverage, l.filters = source.Coverage, o.query.Filters()
 	return cli.PrintResponses(env, l.failed, func() error { return o.printList(env, &l, source) })
 }

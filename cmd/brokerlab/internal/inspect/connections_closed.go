@@ -24,13 +24,16 @@ func (o *connectionsOptions) readClosed(ctx context.Context, env cli.Env) (respo
 }
 
 func (o *connectionsOptions) runClosed(ctx context.Context, env cli.Env) error {
-	order, err := view.Connections().Pick(view.ClosedKeys).Order(&o.query)
+	arranger, err := o.query.Arranger(view.ListKeys, o.Subnets)
 	if err != nil {
 		return err
 	}
-	responses, err := o.readClosed(ctx, env)
-	rows := history.Of(responses...).Rows
-	return cli.PrintResponses(env, err, func() error { return o.printClosed(env, order(rows), len(rows), responses, err) })
+	responses, failed := o.readClosed(ctx, env)
+	rows, err := arranger.Arrange(view.Matches{Closed: history.Of(responses...)})
+	if err != nil {
+		return err
+	}
+	return cli.PrintResponses(env, failed, func() error { return o.printClosed(env, rows.Connections, rows.Total, responses, failed) })
 }
 
 // JSONClosed is the output of connections list --closed --format json.

@@ -15,47 +15,37 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/view"
 )
 
-// grouped returns the grouping of --group-by, and a function that applies --sort and --limit to the groups. sortColumns
-// names the columns by which the groups can be sorted.
-func (o *connectionsOptions) grouped(sortColumns string) (*history.Grouping, func([]*history.Group) []*history.Group, error) {
-	grouping, err := o.query.Grouping(o.Subnets)
-	if err != nil {
-		return nil, nil, err
-	}
-	order, err := view.Groups(&o.query).Pick(sortColumns).Order(&o.query)
-	return grouping, order, err
-}
-
 // runGroups is --group-by, with or without --closed.
 func (o *connectionsOptions) runGroups(ctx context.Context, env cli.Env) error {
-	keys, names := o.query.GroupColumns()
-	grouping, order, err := o.grouped(keys)
+	arranger, err := o.query.Arranger(view.ListKeys, o.Subnets)
 	if err != nil {
 		return err
 	}
-	var groups *history.Groups
+	var open []*observe.Row
 	var closed []*protocol.DescribeClosedConnectionsResponse
+	var failed error
 	if o.query.Closed {
-		closed, err = o.readClosed(ctx, env)
-		groups = grouping.Closed(history.Of(closed...), err != nil)
+		closed, failed = o.readClosed(ctx, env)
 	} else {
-		var open []*observe.Row
-		open, closed, err = o.source(env).OpenAndClosed(ctx, o.query.DescribeFilter, o.query.ClosedFilter(), o.query.GroupsBy(history.ByClientID))
-		groups = grouping.Open(open, history.Of(closed...), len(o.Processes) > 0 || err != nil)
+		open, closed, failed = o.source(env).OpenAndClosed(ctx, o.query.DescribeFilter, o.query.ClosedFilter(), o.query.GroupsBy(history.ByClientID))
 	}
-	shown := order(groups.All)
-	return cli.PrintResponses(env, err, func() error {
+	rows, err := arranger.Arrange(view.Matches{Open: open, Closed: history.Of(closed...), Partial: len(o.Processes) > 0 || failed != nil})
+	if err != nil {
+		return err
+	}
+	return cli.PrintResponses(env, failed, func() error {
 		if o.format == cli.FormatJSON {
-			return cli.PrintJSON(env.Stdout, o.groupDocument(groups, shown, closed, err))
+			return cli.PrintJSON(env.Stdout, o.groupDocument(rows, closed, failed))
 		}
-		failed := o.printGroupTable(env.Stdout, o.groupRows(names, shown), cli.IsTerminal(env.Stdout))
+		_, names := o.query.GroupColumns()
+		err := o.printGroupTable(env.Stdout, o.groupRows(names, rows.Groups), cli.IsTerminal(env.Stdout))
 		if o.query.Closed {
 			noteIncompleteHistories(env, closed, "the counts are")
 		} else if slices.ContainsFunc(closed, observe.DroppedRecently) {
 			noteIncompleteHistories(env, closed, "the rates are")
 		}
-		noteTruncated(env, len(shown), len(groups.All), "groups")
-		return failed
+		noteTruncated(env, len(rows.Groups), rows.Total, "groups")
+		return err
 	})
 }
 
@@ -141,16 +131,15 @@ type jsonClosedGroup struct {
 	LastClosedAt     *string        `json:"lastClosedAt"`
 }
 
-func (o *connectionsOptions) groupDocument(
-	groups *history.Groups, shown []*history.Group, closed []*protocol.DescribeClosedConnectionsResponse, failed error,
-) any {
+func (o *connectionsOptions) groupDocument(rows *view.Rows, closed []*protocol.DescribeClosedConnectionsResponse, failed error) any {
+	shown := rows.Groups
 	median := func(g *history.Group) *int64 {
 		if d := g.Median(); d != nil {
 			return new(d.Milliseconds())
 		}
 		return nil
 	}
-	exactness, total, errs := groups.Exactness.Exactness(), totalIfTruncated(len(shown), len(groups.All)), cli.JSONErrors(failed)
+	exactness, total, errs := rows.Exactness.Exactness(), totalIfTruncated(len(shown), rows.Total), cli.JSONErrors(failed)
 	if o.query.Closed {
 		return jsonGroups[jsonClosedGroup]{o.query.GroupBy, exactness, mapSlice(shown, func(g *history.Group) jsonClosedGroup {
 			return jsonClosedGroup{o.groupName(g.Name), g.Closed.N, g.Refused.JSON(), g.Reasons, median(g), textfmt.Timestamp(g.Last.End.At)}

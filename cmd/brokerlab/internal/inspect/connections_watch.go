@@ -72,7 +72,10 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 	if err := o.validate(); err != nil {
 		return err
 	}
-	grouping, sortAndLimit, err := o.grouped(view.GroupKeys)
+	if o.query.GroupBy == "" {
+		return cli.Usage("--group-by needs a key: use principal, subnet, address, client-id, software or listener")
+	}
+	arranger, err := o.query.Arranger(view.ListKeys, o.Subnets)
 	if err != nil {
 		return err
 	}
@@ -105,13 +108,14 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 	return w.Run(c.Context(), query, func(queryErr error) error {
 		listedNodeIDs := mapSlice(source.Listed, func(l *target.Listing) int32 { return l.NodeID })
 		change := tally.Update(time.Now(), open, closed, listedNodeIDs...)
-		// The groups count only open connections, so they get an empty history of closed connections.
-		const historyIsPartial = true
-		groups := grouping.Open(open, history.Of(), historyIsPartial).All
-		if onScreen {
-			return screen.draw(o, &change, sortAndLimit(groups), len(groups))
+		rows, err := arranger.Arrange(view.Matches{Open: open}) // the groups count only open connections
+		if err != nil {
+			return err
 		}
-		return o.printChange(env, &change, sortAndLimit(groups), len(groups), queryErr)
+		if onScreen {
+			return screen.draw(o, &change, rows.Groups, rows.Total)
+		}
+		return o.printChange(env, &change, rows.Groups, rows.Total, queryErr)
 	})
 }
 
