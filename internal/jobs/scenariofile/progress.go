@@ -62,14 +62,14 @@ func (p *waitProgress) add(latest progressReading) {
 }
 
 // forecast returns the rate of a count or a share that rises towards the condition's value, and the time left. It
-// returns "" for any other metric.
+// returns "" for any other metric, and for one that has stopped rising.
 func (p *waitProgress) forecast(c *condition.Condition) string {
 	first := p.readings[0]
 	latest := p.readings[len(p.readings)-1]
 	window := latest.elapsed - first.elapsed
 	isCounted := c.Metric.Unit == condition.Count || c.Metric.Unit == condition.Share
 	isRising := first.value < latest.value && latest.value < c.Value
-	if !isCounted || !isRising || window < shortestRateWindow {
+	if !isCounted || !isRising || window < shortestRateWindow || p.hasStalled() {
 		return ""
 	}
 	perSecond := (latest.value - first.value) / window.Seconds()
@@ -82,4 +82,19 @@ func (p *waitProgress) forecast(c *condition.Condition) string {
 		return fmt.Sprintf("%s, timeout in %v", rate, untilTimeout.Round(time.Second))
 	}
 	return fmt.Sprintf("%s, about %v left", rate, time.Duration(secondsLeft+1)*time.Second)
+}
+
+// hasStalled reports whether the value has stood still for much longer than it did between its rises.
+func (p *waitProgress) hasStalled() bool {
+	const usualPauses, shortestStall = 3, time.Second
+	var rises int
+	var lastRise time.Duration
+	for i, r := range p.readings[1:] {
+		if r.value > p.readings[i].value {
+			rises++
+			lastRise = r.elapsed
+		}
+	}
+	usualPause := (lastRise - p.readings[0].elapsed) / time.Duration(max(rises, 1))
+	return p.readings[len(p.readings)-1].elapsed-lastRise > max(usualPauses*usualPause, shortestStall)
 }

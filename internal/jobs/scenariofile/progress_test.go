@@ -30,3 +30,24 @@ func TestTheTimeLeftFollowsTheRecentRate(t *testing.T) {
 		}
 	}
 }
+
+func TestClientsThatAreStuckAtALimitGetNoForecast(t *testing.T) {
+	const poll = 100 * time.Millisecond
+	for name, c := range map[string]struct {
+		connected func(elapsed time.Duration) int
+		want      bool
+	}{
+		"stuck after a burst":    {func(d time.Duration) int { return min(int(d/poll)*10, 50) }, false},
+		"stuck after a ramp":     {func(d time.Duration) int { return min(int(d/poll), 70) }, false},
+		"one client in 4s":       {func(d time.Duration) int { return int(d / (4 * time.Second)) }, true},
+		"a burst in each second": {func(d time.Duration) int { return int(d/time.Second) * 5 }, true},
+	} {
+		p := waitProgress{limit: 10 * time.Minute}
+		for elapsed := time.Duration(0); elapsed < 10*time.Second; elapsed += poll {
+			p.add(progressReading{elapsed, float64(c.connected(elapsed))})
+		}
+		if got := p.forecast(&condition.Condition{Metric: condition.Metric{Unit: condition.Count}, Value: 100}); (got != "") != c.want {
+			t.Errorf("%s: forecast = %q, want one: %t", name, got, c.want)
+		}
+	}
+}
