@@ -8,8 +8,6 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-const runnerListener = "LAB_RUNNER"
-
 // drawCharts draws the listeners and totals that are not idle.
 func drawCharts(sample *observe.Sample, history []moment) map[chartKey]template.HTML {
 	charts := map[chartKey]template.HTML{}
@@ -35,9 +33,9 @@ func drawCharts(sample *observe.Sample, history []moment) map[chartKey]template.
 	return charts
 }
 
-// idle reports whether a listener has had no client. The one connection of a scenario's runner is none.
+// idle reports whether a listener has had no client.
 func idle(history []moment, key chartKey) bool {
-	return key.listener == runnerListener || !slices.ContainsFunc(history, func(m moment) bool {
+	return !slices.ContainsFunc(history, func(m moment) bool {
 		l := m.listeners[key]
 		return l.Broker.N+l.Kernel.N+l.Waiting.N+l.Refused.N > 0
 	})

@@ -12,14 +12,13 @@ import (
 
 func TestIdleListenersHaveNoChartAndARunHidesThem(t *testing.T) {
 	g, shared := gomega.NewWithT(t), observe.Limit{Name: "max.connections", Value: 9}
-	for fields, hidden := range map[kafkalist.Fields][]string{kafkalist.BrokerFields: nil, kafkalist.RunFields: {"IDLE", runnerListener}} {
+	for fields, hidden := range map[kafkalist.Fields][]string{kafkalist.BrokerFields: nil, kafkalist.RunFields: {"IDLE"}} {
 		b := &observe.Broker{
 			Name: "b", Fields: fields, Totals: []observe.Listener{{Name: "all", Limit: shared, Broker: observe.Exactly(8)}},
 			Listeners: []observe.Listener{
 				{Name: "OWN", Limit: observe.Limit{Name: "own", Value: 5}, Broker: observe.Exactly(4)},
 				{Name: "INHERITS", Limit: shared, Broker: observe.Exactly(3)},
 				{Name: "IDLE", Limit: shared, Broker: observe.Exactly(0)},
-				{Name: runnerListener, Limit: shared, Broker: observe.Exactly(1)},
 			},
 		}
 		p := newPage(Target{Source: &scripted{}}, sampleEach(t, b, b), DefaultInterval, nil)
@@ -30,6 +29,6 @@ func TestIdleListenersHaveNoChartAndARunHidesThem(t *testing.T) {
 		}
 		g.Expect(hasLimit).To(gomega.Equal(map[string]bool{"OWN": true, "INHERITS": false, "all": true}))
 		g.Expect(p.Brokers[0].Idle).To(gomega.Equal(hidden))
-		g.Expect(p.Brokers[0].Rows).To(gomega.HaveLen(5 - len(hidden)))
+		g.Expect(p.Brokers[0].Rows).To(gomega.HaveLen(4 - len(hidden)))
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/reproduce"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/lab/labclient"
-	"github.com/brokerlab/brokerlab/internal/spec/labfeed"
 )
 
 // changeConfigs carries out a config step.
@@ -45,7 +44,6 @@ func (ac *adminConns) alterConfigs(ctx context.Context, node string, changes map
 	}
 	for _, c := range configs {
 		ac.timeline.Configure(node, c.Key, c.Value)
-		labfeed.SetConfig(ac.live.Name(), node, c.Key, c.Value)
 	}
 	return a.applied(ctx, func() (bool, error) { return labclient.HasConfigs(ctx, a, a.node, configs) })
 }

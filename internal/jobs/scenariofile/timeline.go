@@ -15,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/spec/conntimeline"
+	"github.com/brokerlab/brokerlab/internal/spec/labfeed"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -100,13 +101,15 @@ func (tl *timeline) start(ctx context.Context, kernel *kernelCounts) {
 	}
 }
 
-// writtenConfigs returns a broker's configs with the limits of the file.
+// writtenConfigs returns a broker's configs with the limits of the file, and gives them to the page of the run.
 func (tl *timeline) writtenConfigs(n *topology.Node, dynamic map[string]string) (map[string]string, error) {
 	configs, err := observe.NodeConfigs(tl.live, n, dynamic)
 	if err != nil {
 		return nil, err
 	}
-	return plan.AsWritten(tl.step.state, n.Name, configs), nil
+	written := plan.AsWritten(tl.step.state, n.Name, configs)
+	labfeed.SetWritten(tl.live.Name(), n.Name, written)
+	return written, nil
 }
 
 func (tl *timeline) sampleBrokers(ctx context.Context) {

@@ -17,7 +17,9 @@ import (
 type State struct {
 	Lab     string                       `json:"lab"`     // the name of the running lab; "" if there is none
 	Configs map[string]map[string]string `json:"configs"` // the dynamic configs that the run has set, by node name
-	Counts  map[string]Counts            `json:"counts"`  // the latest connection counts, by node name
+	// Written has all configs of a scenario's brokers, with the limits of its file, by node name.
+	Written map[string]map[string]string `json:"written"`
+	Counts  map[string]Counts            `json:"counts"` // the latest connection counts, by node name
 	// Waiting is a message that is set while this run waits for another run to finish.
 	Waiting string `json:"-"`
 	// Scenario is the progress of the current scenario file. It stays set after its lab is removed, until the next lab
@@ -142,6 +144,14 @@ func SetConfig(lab, node, key string, value *string) {
 		}
 		s.Configs = clone(s.Configs)
 		s.Configs[node] = configs
+	})
+}
+
+// SetWritten records the configs of a scenario's broker, without the runner's connection slot. They must not change afterwards.
+func SetWritten(lab, node string, configs map[string]string) {
+	change(lab, func(s *State) {
+		s.Written = clone(s.Written)
+		s.Written[node] = configs
 	})
 }
 

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
@@ -49,6 +51,9 @@ func (s *source) Sample(ctx context.Context) *observe.Sample {
 		if !slices.Contains(lab.Topology().ClientBrokers(), n.Name) {
 			continue
 		}
+		if hasRunner(n) && s.latest.Load().Written[n.Name] == nil {
+			continue // the scenario has not begun, and the broker's own limits would include the runner's slot
+		}
 		b, err := s.read(ctx, lab, n, &status.Nodes[i])
 		if err != nil {
 			b = &observe.Broker{Err: err}
@@ -81,29 +86,38 @@ func (s *source) read(ctx context.Context, lab *netlab.Lab, n *netlab.Node, stat
 		r.KernelErr = failed
 	}
 	state := s.latest.Load().State // after the reads, which take longer
-	configs, err := observe.NodeConfigs(lab, &n.Node, state.Configs[n.Name])
-	if err != nil {
-		return nil, err
+	configs := state.Written[n.Name]
+	if configs == nil {
+		if configs, err = observe.NodeConfigs(lab, &n.Node, state.Configs[n.Name]); err != nil {
+			return nil, err
+		}
 	}
 	if counts := state.Counts[n.Name]; time.Since(counts.At) < countsTime {
 		r.Slots = counts.Listeners
 	}
 	r.Limits = kafkalimits.FromProperties(configs, &listing)
+	r.Limits.Listeners = slices.DeleteFunc(r.Limits.Listeners, func(l protocol.DescribeLimitsResponseListener) bool {
+		return l.ListenerName == labconfig.RunnerListener
+	})
 	b := r.Broker()
 	b.Listeners = b.Listeners[:len(r.Limits.Listeners)] // without other ports, such as that of the metrics
 	b.Fields, b.Sources = kafkalist.RunFields, append(b.Sources, "Limits: from the lab's configs and the run's config steps; a change by another "+
-		"program is not seen. The run's own connections are included. If the runner of a scenario file holds one, max.connections is one higher "+
-		"than the file says.")
+		"program is not seen. The runner of a scenario file has a listener and a slot of its own, which are left out.")
 	for _, row := range b.Connections {
 		row.NodeID = target.NodeID(&n.Node)
 		for _, l := range n.AllListeners() {
-			if onListener(l, row.Local) {
+			if l.Name != labconfig.RunnerListener && onListener(l, row.Local) {
 				row.ListenerName, row.SecurityProtocol = l.Name, l.Protocol
 			}
 		}
 	}
 	b.Connections = slices.DeleteFunc(b.Connections, func(row *observe.Row) bool { return row.ListenerName == "" })
 	return b, nil
+}
+
+// hasRunner reports whether a node is a broker of a scenario file.
+func hasRunner(n *netlab.Node) bool {
+	return slices.ContainsFunc(n.Listeners, func(l topology.Listener) bool { return l.Name == labconfig.RunnerListener })
 }
 
 // onListener reports whether a local address belongs to a listener. An IPv4 and an IPv6 listener may share a port.
