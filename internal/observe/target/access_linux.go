@@ -35,14 +35,15 @@ type labRoute struct {
 const (
 	takesTLSSlot   = 1 << iota // max.ssl.connections may make it wait
 	takesSlot                  // the broker's limits exempt only the inter-broker listener
+	isFull                     // the connection would wait for a limit
 	isAnonymous                // there is an authorizer, and ACLs on the cluster are seldom for User:ANONYMOUS
 	isNoSuperUser              // there is an authorizer
 	needsSCRAMUser             // a lab creates no SCRAM credentials
 )
 
 // chooseAccess returns the access to brokers that is most likely to be admitted and authorized. A protocol other than "" is that
-// of the caller's own credentials, and restricts the listeners.
-func chooseAccess(plan *topology.Lab, brokers []*topology.Node, protocol string) (labAccess, error) {
+// of the caller's own credentials, and restricts the listeners. full names the listeners that have no room.
+func chooseAccess(plan *topology.Lab, brokers []*topology.Node, protocol string, full ...string) (labAccess, error) {
 	first := brokers[0]
 	config, err := serverconfig.FromMap(netlab.BrokerProperties(plan, first))
 	if err != nil {
@@ -65,6 +66,9 @@ func chooseAccess(plan *topology.Lab, brokers []*topology.Node, protocol string)
 		}
 		a.listener, a.routes = l.Name, routes
 		a.drawbacks |= listenerDrawbacks(config, first, l.Listener)
+		if slices.Contains(full, l.Name) {
+			a.drawbacks |= isFull
+		}
 		all = append(all, a)
 	}
 	switch {
@@ -83,7 +87,7 @@ func listenerDrawbacks(config *serverconfig.Config, n *topology.Node, l principa
 	if n.Kind == topology.Kafka { // its default is LAB_BROKERS, which takes only the nodes' certificates
 		properties = n.Config
 	}
-	if !strings.EqualFold(l.Name, cmp.Or(properties["inter.broker.listener.name"], properties["security.inter.broker.protocol"])) {
+	if !isInterBroker(properties, l.Name) {
 		drawbacks |= takesSlot
 	}
 	if l.TLS() {
@@ -93,6 +97,10 @@ func listenerDrawbacks(config *serverconfig.Config, n *topology.Node, l principa
 		drawbacks |= needsSCRAMUser
 	}
 	return drawbacks
+}
+
+func isInterBroker(properties map[string]string, listener string) bool {
+	return strings.EqualFold(listener, cmp.Or(properties["inter.broker.listener.name"], properties["security.inter.broker.protocol"]))
 }
 
 // bestUser returns the first user who is a super user on l, or else the first who can authenticate there.

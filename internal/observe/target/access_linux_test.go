@@ -1,9 +1,13 @@
 package target
 
 import (
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/brokerlab/brokerlab/internal/base/sockdiag"
+	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -35,6 +39,36 @@ func TestTheLabFlagChoosesAListenerAndAUserThatWork(t *testing.T) {
 		}
 		if !strings.HasPrefix(got, tt.want) {
 			t.Errorf("%s: access = %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestAFullListenerIsAvoidedUnlessOnlyItHasASuperUser(t *testing.T) {
+	t.Parallel()
+	const authorizer = "authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	for _, tt := range []struct {
+		config    string
+		plaintext int    // its connections
+		queue     uint32 // its accept queue
+		want      string
+	}{
+		{"listener.name.plaintext.max.connections: 2", 1, 0, "PLAINTEXT"},
+		{"listener.name.plaintext.max.connections: 2", 2, 0, "SASL_PLAINTEXT"},
+		{"", 0, 1, "SASL_PLAINTEXT"},
+		{"max.connections: 2", 2, 0, "PLAINTEXT"}, // all are full
+		{"max.connections: 2, listener.name.plaintext.max.connections: 9", 2, 0, "PLAINTEXT"},
+		{authorizer + ", super.users: 'User:ANONYMOUS'", 0, 1, "PLAINTEXT"},
+	} {
+		plan, err := topology.Parse("lab.yaml", []byte("name: l\nnodes:\n  b: {kind: broker, config: {"+tt.config+"}}\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		n, local := &plan.Nodes[0], netip.MustParseAddrPort("10.9.0.1:9092")
+		sockets := slices.Repeat([]sockdiag.Socket{{Local: local, State: sockdiag.Established}}, tt.plaintext)
+		sockets = append(sockets, sockdiag.Socket{Local: local, State: sockdiag.Listen, Queue: tt.queue})
+		a, err := chooseAccess(plan, []*topology.Node{n}, "", fullAmong(netlab.BrokerProperties(plan, n), sockets)...)
+		if err != nil || a.listener != tt.want {
+			t.Errorf("%+v: listener = %s, %v", tt, a.listener, err)
 		}
 	}
 }

@@ -227,7 +227,7 @@ func (s *Selection) connect(ctx context.Context, opened *netlab.Lab, selected []
 		}
 		protocol = config.Protocol
 	}
-	access, err := chooseAccess(plan, plan.With(selected[0], selected[0].Kind), protocol)
+	access, err := chooseAccess(plan, plan.With(selected[0], selected[0].Kind), protocol, fullListeners(opened, selected)...)
 	if err != nil {
 		return err
 	}

@@ -9,13 +9,12 @@ package labview
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/base/netns"
 	"github.com/brokerlab/brokerlab/internal/base/sockdiag"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -52,29 +51,11 @@ func read(ctx context.Context, name string) (*reading, error) {
 	}
 	r := &reading{At: time.Now(), Lab: lab.Topology(), Status: status, Tables: make([]table, len(status.Nodes))}
 	for i := range status.Nodes {
-		sockets, err := dumpSockets(status.Nodes[i].Netns)
+		sockets, err := target.DumpSockets(status.Nodes[i].Netns, sockdiag.Listen, sockdiag.Established)
 		r.Tables[i] = tableOf(sockets, status.Nodes[i].Ports)
 		r.Tables[i].Err = err
 	}
 	return r, nil
-}
-
-// dumpSockets lists the listening and established sockets of the network namespace at path.
-func dumpSockets(path string) (sockets []sockdiag.Socket, err error) {
-	ns, err := netns.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer ns.Close() //nolint:errcheck // closing the namespace's descriptor loses no data
-	err = ns.Do(func() error {
-		diag, diagErr := sockdiag.Open()
-		if diagErr != nil {
-			return diagErr
-		}
-		sockets, diagErr = diag.Dump(0, sockdiag.Set(sockdiag.Listen, sockdiag.Established))
-		return errors.Join(diagErr, diag.Close())
-	})
-	return sockets, err
 }
 
 // tableOf keeps the sockets of these ports, or of all listeners if the lab file names no port.
