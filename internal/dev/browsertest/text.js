@@ -67,7 +67,7 @@
     const nodes = textNodes(), text = nodes.map((node) => node.data).join("");
     const characters = nodes.flatMap((node) => Array.from({ length: node.length }, (_, offset) => ({ node, offset })));
     const problems = new Set(), nameByLook = new Map();
-    for (const name of names) {
+    for (const name of names ?? []) {
       if (!text.includes(name)) problems.add(`${quote(name)} is not on the page`);
       for (let at = text.indexOf(name); at >= 0; at = text.indexOf(name, at + name.length)) {
         const look = name.split("").filter((_, i) => isReadable(characters[at + i])).join("").trim();
