@@ -15,6 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe"
+	"github.com/brokerlab/brokerlab/internal/observe/history"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/observe/view"
 )
@@ -81,9 +82,13 @@ func detailOf(sample *observe.Sample, query url.Values) (*detail, error) {
 	if d.broker.Err != nil {
 		d.note(factsPart, fmt.Sprintf("%s is stale: this is as of %s.", d.broker.Name, textfmt.Time(d.broker.Time.UnixMilli())))
 	}
-	for _, r := range d.broker.Connections {
-		if r.ConnectionID == d.id && r.ClientAddress == d.address && r.ClientPort == d.port && !r.Earlier() {
-			d.Parts[factsPart].Rows = factsOf(r)
+	if r := d.find(d.broker.Connections); r != nil {
+		d.Parts[factsPart].Rows = factsOf(r, view.DetailPage)
+		return d, nil
+	}
+	if d.broker.Closed != nil {
+		if r := d.find(history.Of(d.broker.Closed).Rows); r != nil {
+			d.Parts[factsPart].Rows = factsOf(r, view.ClosedDetailPage)
 			return d, nil
 		}
 	}
@@ -91,11 +96,22 @@ func detailOf(sample *observe.Sample, query url.Values) (*detail, error) {
 	return d, nil
 }
 
+// find returns the first of the rows that is the connection, or nil.
+func (d *detail) find(rows []*observe.Row) *observe.Row {
+	for _, r := range rows {
+		hasSameClient := r.ClientAddress == d.address && r.ClientPort == d.port
+		if hasSameClient && r.ConnectionID == d.id && !r.Earlier() {
+			return r
+		}
+	}
+	return nil
+}
+
 func (d *detail) note(part int, text string) { d.Parts[part].Notes = append(d.Parts[part].Notes, text) }
 
-// factsOf returns the known fields of a connection.
-func factsOf(r *observe.Row) (facts [][]string) {
-	for _, c := range view.Connections().Pick(view.DetailPage) {
+// factsOf returns the known fields of a connection among these columns.
+func factsOf(r *observe.Row, columns string) (facts [][]string) {
+	for _, c := range view.Connections().Pick(columns) {
 		facts = append(facts, []string{c.Title, c.OnPage(r)})
 	}
 	if t := r.TLS; t != nil {

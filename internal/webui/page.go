@@ -175,6 +175,12 @@ func (p *page) fill(templates *template.Template, name string) ([]byte, error) {
 	return html.Bytes(), nil
 }
 
+// TableLink leads from a connection's page back to the table that linked to it.
+func (p *page) TableLink() string {
+	query, _ := url.ParseQuery(p.query.Get(tableKey)) // the valid part of the query is enough
+	return link(query)
+}
+
 // Status says when the values were read.
 func (p *page) Status() string {
 	switch {

@@ -1,10 +1,12 @@
 package webui
 
 import (
+	"net/url"
 	"testing"
 
 	"github.com/onsi/gomega"
 
+	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/observe"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 )
@@ -29,5 +31,19 @@ func TestOnlyABrokerThatKeepsTimelinesHasLinksToThem(t *testing.T) {
 		b := &observe.Broker{Name: "b", Fields: fields, Connections: []*observe.Row{{}}}
 		v := newTableView(Brokers{}, &observe.Sample{Brokers: []*observe.Broker{b}}, nil)
 		gomega.NewWithT(t).Expect(v.Rows).To(gomega.HaveExactElements(gomega.HaveField("Traced", want)))
+	}
+}
+
+func TestGroupingByReasonOrCauseCountsOnlyClosedConnections(t *testing.T) {
+	g := gomega.NewWithT(t)
+	b := &observe.Broker{Name: "b", Fields: kafkalist.BrokerFields, Connections: []*observe.Row{{}}, Closed: &protocol.DescribeClosedConnectionsResponse{
+		Connections: []protocol.DescribeClosedConnectionsResponseConnection{{ConnectionID: "1", Reason: "tls_failed"}},
+	}}
+	for key, want := range map[string]string{"reason": "tls_failed", "cause": "unknown"} {
+		for _, closed := range []string{"", "true"} {
+			v := newTableView(Brokers{}, &observe.Sample{Brokers: []*observe.Broker{b}}, url.Values{"group-by": {key}, "closed": {closed}})
+			g.Expect(v.Rows).To(gomega.HaveLen(1))
+			g.Expect(v.Rows[0].Cells[:2]).To(gomega.Equal([]string{want, "1"}))
+		}
 	}
 }

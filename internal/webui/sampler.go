@@ -38,11 +38,18 @@ type moment struct {
 
 type chartKey struct{ broker, listener string }
 
+// newSampler returns a sampler without a goroutine.
+func newSampler(t Target) *sampler {
+	s := &sampler{target: t, stop: func() {}}
+	s.latest.Store(&state{sample: &observe.Sample{}})
+	return s
+}
+
 func startSampler(t Target, interval time.Duration) *sampler {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	s := &sampler{target: t, stop: func() { cancel(); running.Wait() }}
-	s.latest.Store(&state{sample: &observe.Sample{}})
+	s := newSampler(t)
+	s.stop = func() { cancel(); running.Wait() }
 	if t.Source != nil || t.Banner != nil || t.Section != nil {
 		running.Go(func() { s.run(ctx, interval) })
 	}

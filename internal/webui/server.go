@@ -32,12 +32,15 @@ const (
 	detailTimeout  = 20 * time.Second
 	maxHeaderBytes = 64 << 10
 
+	// refreshHeader marks the requests of refresh.js.
+	refreshHeader = "Brokerlab-Refresh"
+
 	// Charts need style attributes.
 	contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; style-src-attr 'unsafe-inline'; connect-src 'self'; " +
 		"img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 )
 
-//go:embed *.css page.gohtml refresh.js
+//go:embed *.css *.js page.gohtml
 var assets embed.FS
 
 // ErrAddress is in the error for an address that [Listen] does not accept.
@@ -51,6 +54,7 @@ type Server struct {
 	interval  time.Duration
 	templates *template.Template
 	style     []byte
+	ended     chan struct{} // closed by End
 
 	mu      sync.RWMutex // guards sampler; a request holds it while it uses the target
 	sampler *sampler
@@ -63,7 +67,7 @@ func Listen(address string, interval time.Duration) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{token: rand.Text(), interval: interval}
+	s := &Server{token: rand.Text(), interval: interval, ended: make(chan struct{})}
 	if s.templates, err = template.ParseFS(assets, "page.gohtml"); err != nil {
 		return nil, fmt.Errorf("parse the page's template: %w", err)
 	}
@@ -118,6 +122,26 @@ func (s *Server) Show(t Target) {
 	s.sampler = startSampler(t, s.interval)
 }
 
+// End replaces the target with its last sample, and sends that to the open pages at once. Call it at most once.
+func (s *Server) End(ctx context.Context, t Target) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sampler.stop()
+	s.sampler = newSampler(t)
+	s.sampler.take(ctx)
+	close(s.ended)
+}
+
+// awaitRefresh holds a refresh until it is due, or until [Server.End]. The server keeps the time, because a browser delays the
+// timers of a hidden tab by up to a minute, and that tab would miss the end of a run.
+func (s *Server) awaitRefresh(ctx context.Context) {
+	select {
+	case <-time.After(s.interval):
+	case <-s.ended:
+	case <-ctx.Done():
+	}
+}
+
 // Close stops serving. When it returns, the target is no longer in use.
 func (s *Server) Close() error {
 	err := s.http.Close()
@@ -158,15 +182,18 @@ func localHost(header string) bool {
 	return err == nil && a.IsLoopback() || strings.EqualFold(host, "localhost")
 }
 
-// route serves the style sheet, the script or a page. The name parameter selects which, and is "" for the main page.
+// route serves the style sheet, a script or a page. The name parameter selects which, and is "" for the main page.
 func (s *Server) route(w http.ResponseWriter, r *http.Request, name string) {
 	switch name {
 	case "style.css":
 		w.Header().Set("Content-Type", "text/css; charset=utf-8")
 		_, _ = w.Write(s.style) // a write fails only if the browser has disconnected
-	case "refresh.js":
-		http.ServeFileFS(w, r, assets, "refresh.js")
+	case "form.js", "refresh.js":
+		http.ServeFileFS(w, r, assets, name)
 	case "", "connection":
+		if r.Header.Get(refreshHeader) != "" {
+			s.awaitRefresh(r.Context())
+		}
 		page, err := s.render(r, name)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)

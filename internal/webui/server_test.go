@@ -96,8 +96,7 @@ func (*scripted) Detail(context.Context, *observe.Sample, url.Values) (*Detail, 
 func sampleEach(t *testing.T, brokers ...*observe.Broker) *state {
 	t.Helper()
 	source := &scripted{}
-	s := &sampler{target: Target{Source: source}}
-	s.latest.Store(&state{sample: &observe.Sample{}})
+	s := newSampler(Target{Source: source})
 	for _, b := range brokers {
 		if source.brokers = nil; b != nil {
 			source.brokers = []*observe.Broker{b}

@@ -12,12 +12,19 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 )
 
-const pageSize = 50
+const (
+	pageSize = 50
+	// tableKey is the parameter of a connection's page that holds the query of the table that links to it.
+	tableKey = "table"
+	// longCell is the length in bytes above which a cell may wrap. Times and IPv4 addresses are shorter.
+	longCell = 24
+)
 
 // tableView is one page of the connection table, with its form.
 type tableView struct {
 	query url.Values // without the page and empty values
 
+	Form           form
 	Err            error
 	Range          string
 	Previous, Next string
@@ -41,19 +48,13 @@ type rowView struct {
 	Traced                 bool // its details have a timeline and a pushed configuration
 }
 
-type field struct {
-	Name, Label, Example, Value string
-	Options                     []string
-}
+// Wraps reports whether a cell is long enough to be spread over several lines.
+func (rowView) Wraps(cell string) bool { return len(cell) > longCell }
 
 // newTableView returns nil if the source has no table.
 func newTableView(source Source, sample *observe.Sample, query url.Values) *tableView {
-	v := &tableView{query: url.Values{}}
-	for key, values := range query {
-		if values = slices.DeleteFunc(slices.Clone(values), func(s string) bool { return s == "" }); len(values) > 0 && key != "page" {
-			v.query[key] = values
-		}
-	}
+	v := &tableView{query: tableQueryOf(query)}
+	v.Form = newForm(sample, v.query)
 	number := 1
 	if text := query.Get("page"); text != "" {
 		var err error
@@ -99,7 +100,7 @@ func (v *tableView) fill(t *Table, number int, sample *observe.Sample) {
 	for i := from; i < to; i++ {
 		row := rowView{Row: t.Row(i)}
 		if row.Detail != nil {
-			row.DetailLink, v.Linked = "connection?"+row.Detail.Encode(), true
+			row.DetailLink, v.Linked = v.detailLink(row.Detail, number), true
 			row.Traced = sample.Saved == nil && slices.ContainsFunc(sample.Brokers, func(b *observe.Broker) bool {
 				return b.Fields == kafkalist.BrokerFields && b.Node() == row.Detail.Get("node")
 			})
@@ -109,6 +110,16 @@ func (v *tableView) fill(t *Table, number int, sample *observe.Sample) {
 		}
 		v.Rows = append(v.Rows, row)
 	}
+}
+
+// detailLink returns the link to a connection's page, which leads back to this page of the table.
+func (v *tableView) detailLink(connection url.Values, page int) string {
+	table, query := maps.Clone(v.query), maps.Clone(connection)
+	if page > 1 {
+		table.Set("page", strconv.Itoa(page))
+	}
+	query.Set(tableKey, table.Encode())
+	return "connection?" + query.Encode()
 }
 
 func (v *tableView) header(c Column) header {
@@ -137,31 +148,3 @@ func (v *tableView) with(changed url.Values, removed ...string) string {
 }
 
 func link(query url.Values) string { return "./?" + query.Encode() + "#connections" }
-
-// Form returns the fields of the form with their current values.
-func (v *tableView) Form() []field {
-	fields := []field{
-		{Name: "principal", Label: "Principal", Example: "User:alice"},
-		{Name: "client-address", Label: "Client address", Example: "10.0.0.0/8"},
-		{Name: "listener", Label: "Listener", Example: "name"},
-		{Name: "protocol", Label: "Protocol", Options: []string{"", "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}},
-		{Name: "software", Label: "Software", Example: "name[/version]"},
-		{Name: "node", Label: "Node", Example: "ID or name"},
-		{Name: "closed", Label: "Closed", Options: []string{"", "true"}},
-		{Name: "group-by", Label: "Group by", Options: []string{
-			"", "principal", "subnet", "address", "client-id", "software", "listener", "reason", "cause", "principal,address",
-		}},
-	}
-	for _, key := range []string{"reason", "subnet-prefix", "sort"} { // only links and the URL set these
-		if v.query.Has(key) {
-			fields = append(fields, field{Name: key, Label: strings.ToUpper(key[:1]) + strings.ReplaceAll(key[1:], "-", " ")})
-		}
-	}
-	for i := range fields {
-		f := &fields[i]
-		if f.Value = strings.Join(v.query[f.Name], ","); f.Options != nil && !slices.Contains(f.Options, f.Value) {
-			f.Options = append(f.Options, f.Value)
-		}
-	}
-	return fields
-}

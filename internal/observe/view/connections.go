@@ -29,6 +29,8 @@ const (
 	ClosingTable = "node client principal listener software idle"
 	ClosedPage   = "client-address port reason principal listener software closed-at lasted"
 	DetailPage   = "connection-id state principal listener protocol local-address local-port software client-id connected-since idle in out rtt"
+
+	ClosedDetailPage = "connection-id reason principal listener protocol software client-id connected-since closed-at lasted in out"
 )
 
 // OpenPage returns the columns of a page's open connections. connectTimes says that some connection has one.

@@ -125,10 +125,24 @@ func (b *banner) running() bool {
 type step struct {
 	Number            int
 	Name, Class, Mark string
+	Current           bool // it runs, or else it is the last that has run
 }
 
-func (b *banner) steps() (all []step) {
-	add := func(name, class, mark string) { all = append(all, step{len(all) + 1, name, class, mark}) }
+func (b *banner) steps() []step {
+	all := b.listSteps()
+	for i, s := range slices.Backward(all) {
+		if s.Mark != "" {
+			all[i].Current = true
+			break
+		}
+	}
+	return all
+}
+
+func (b *banner) listSteps() (all []step) {
+	add := func(name, class, mark string) {
+		all = append(all, step{Number: len(all) + 1, Name: name, Class: class, Mark: mark})
+	}
 	s := b.latest.Scenario
 	if s == nil {
 		for i, name := range b.latest.Steps {

@@ -13,8 +13,10 @@ import (
 	"github.com/brokerlab/brokerlab/internal/webui/labview"
 )
 
-// lingerTime is how long the end of a run is served: long enough for an open page to fetch it.
-const lingerTime = webui.DefaultInterval + time.Second
+// lingerTime is how long the end of a run is served: long enough for a page that is loading, or between two refreshes.
+const lingerTime = 3 * time.Second
+
+const endNote = "The server ends with the run, so this page stays as it is but cannot be reloaded. To keep a result, use --report."
 
 // Serve serves the web page in the child process that [Start] created. It writes the page's URL to the out stream, and
 // shows the updates from the in stream until the run or that stream ends. If it cannot listen on address, it sends the
@@ -40,7 +42,7 @@ func Serve(ctx context.Context, address string, in io.Reader, out io.Writer) err
 		}
 		runBanner.add(u)
 		if u.Ending != nil {
-			server.Show(webui.Target{Title: "brokerlab run", Banner: runBanner})
+			server.End(ctx, webui.Target{Title: "brokerlab run", Note: endNote, Banner: runBanner})
 			select {
 			case <-time.After(lingerTime):
 			case <-ctx.Done():

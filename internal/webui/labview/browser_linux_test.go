@@ -102,6 +102,7 @@ func TestThePictureFollowsARunningLab(t *testing.T) {
 	for _, width := range browsertest.Widths() {
 		b.Open(server.URL(), width)
 		b.CheckFits("lab")
+		b.CheckNoOverlap("lab")
 	}
 
 	g.Expect(lab.Heal(ctx, "shop-7", "broker1")).To(Succeed())
