@@ -112,16 +112,16 @@ func TestThePageFollowsAScenarioWithoutConnectingToItsBroker(t *testing.T) {
   - assert: {connected: 7}
 `))
 	r.shows(t, "Running: test (", "step 4 of 5: hold &lt;b&gt;every&lt;/b&gt; slot", "this page does not connect to the brokers",
-		"TLS listeners full max.ssl.connections 5 5 5 ", "6 dc 10.1.0.0/24 rtt 2ms", "7 connections",
-		"PLAINTEXT and SSL on broker1 are full New connections wait for max.connections=7 of the broker.")
+		"TLS listeners full max.ssl.connections 5 5 5 ", "6 dc 10.1.0.0/24 rtt 2ms", "6 connections",
+		"PLAINTEXT and SSL on broker1 are full New connections wait for max.connections=6 of the broker.")
 	r.shows(t, "apps 5 of 5 0 0 ", "pollers 1 of ", "clients by group", "▸ 4. hold &lt;b&gt;every", "have had no client since ")
-	if page := r.page(t); strings.Contains(page, "LAB_RUNNER on broker1 ") || strings.Contains(page, " port 9") {
-		t.Errorf("page = %q, want neither a full inter-broker listener nor the metrics port", page)
+	if page := r.page(t); strings.Contains(page, "LAB_RUNNER") || strings.Contains(page, " port 9") {
+		t.Errorf("page = %q, want neither the runner's listener nor the metrics port", page)
 	}
 	const why = ": unknown, because the page of a run does not connect to the brokers"
 	for query, want := range map[string]string{
 		"listener=SSL": " 5 connections", "protocol=SSL": " 5 connections", "group-by=listener&sort=connections:desc": "Connections SSL 5 ",
-		"sort=listener&limit=2": "1–2 of 7 connections", "listener=nope": "the listeners are", "closed=false": " 7 connections",
+		"sort=listener&limit=2": "1–2 of 6 connections", "listener=nope": "the listeners are", "closed=false": " 6 connections",
 		"closed=true": "--closed" + why, "principal=User:alice": "--principal" + why, "group-by=client-id": "--group-by client-id" + why,
 		"sort=software": "--sort software" + why,
 	} {

@@ -31,7 +31,7 @@ import (
 // startUI runs brokerlab ui until the test ends or stop is called, and returns its URL.
 func startUI(tb testing.TB, args ...string) (url string, stop func()) {
 	tb.Helper()
-	ctx, cancel := context.WithCancel(tb.Context())
+	ctx, cancel := context.WithCancel(context.WithoutCancel(tb.Context())) // a browser that starts later ends first
 	var out, problems lineBuffer
 	code := make(chan int, 1)
 	go func() {
@@ -162,16 +162,18 @@ func (p livePage) waitForRefresh() {
 	p.Wait(`document.getElementById("top").innerText != window.before`)
 }
 
-// checkFitsAllWidths resizes the browser window to each of the standard widths, and checks that the page fits. name
-// identifies the page.
-func (p livePage) checkFitsAllWidths(name string) {
+// checkFitsAllWidths resizes the browser window to each of the standard widths. It checks that the page fits, that no text
+// lies under another, and that the names can be told apart. page identifies the page.
+func (p livePage) checkFitsAllWidths(page string, names ...string) {
 	p.t.Helper()
 	const height = 900
 	for _, width := range browsertest.Widths() {
 		if err := chromedp.Do(p.Context(), chromedp.EmulateViewport(width, height)); err != nil {
 			p.t.Fatal(err)
 		}
-		p.CheckFits(name)
+		p.CheckFits(page)
+		p.CheckNoOverlap(page)
+		p.CheckDistinct(page, names...)
 	}
 }
 
@@ -461,6 +463,7 @@ func TestThePageOfApacheKafkaShowsTheFieldsOfEachSource(t *testing.T) {
 
 	url, _ = startUI(t, "--lab", k.Name())
 	p.Open(url, 1400)
+	defer p.Open("about:blank", 1400) // the page would log that its server has gone
 	p.waitForText("#alerts .full", "SSL on kafka1 is full")
 	k.connect(k.group(fleet.SSL, "", false, 3))
 	p.waitForCounts("kafka1", "SSL", "4 4 7 3 -")
