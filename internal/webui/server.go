@@ -189,7 +189,7 @@ func (s *Server) route(w http.ResponseWriter, r *http.Request, name string) {
 		w.Header().Set("Content-Type", "text/css; charset=utf-8")
 		_, _ = w.Write(s.style) // a write fails only if the browser has disconnected
 	case "form.js", "refresh.js":
-		http.ServeFileFS(w, r, assets, name)
+		http.ServeFileFS(w, r, assets, name) //nolint:gosec // name is one of the two above
 	case "", "connection":
 		if r.Header.Get(refreshHeader) != "" {
 			s.awaitRefresh(r.Context())

@@ -134,7 +134,13 @@ func TestEveryPairOfShowAndGroupByHasTheRowsOfConnectionsList(t *testing.T) {
 			if got := p.value("closed") == "true"; got != closed {
 				t.Errorf("Show %q, Group by %q: the form says closed = %t, want %t", show, key, got, closed)
 			}
-			if got, want := p.shownRows(), listedRows(t, server, closed, key); !slices.Equal(got, want) || len(want) == 0 {
+			got, want := p.shownRows(), listedRows(t, server, closed, key)
+			// The counts of the last minute fall to 0 during a slow test, and the page's sample is older than the list.
+			for retries := 5; retries > 0 && !slices.Equal(got, want); retries-- {
+				p.waitForRefresh()
+				got, want = p.shownRows(), listedRows(t, server, closed, key)
+			}
+			if !slices.Equal(got, want) || len(want) == 0 {
 				t.Errorf("Show %q, Group by %q: rows = %q, want %q", show, key, got, want)
 			}
 		}

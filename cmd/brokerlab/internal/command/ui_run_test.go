@@ -32,9 +32,8 @@ steps:
   - {config: {broker1: {max.connections: 5}}}
   - {connect: %[2]s, for: 1s, assert: {waiting: 2}}
 `, groups[0], groups[1])
-	for i := range 15 {
-		text += fmt.Sprintf("  - {name: read %s, assert: {connected: 5}}\n", topics[i%2])
-	}
+	const read = "  - {name: read %s, assert: {connected: 5}}\n"
+	text += strings.Repeat(fmt.Sprintf(read, topics[0]), 7) + strings.Repeat(fmt.Sprintf(read, topics[1]), 8)
 	text += fmt.Sprintf("  - {name: %s, exec: {in: dc, cmd: 'until [ -e seen ]; do sleep 0.1; done'}, timeout: 5m}\n", browsertest.LongName())
 	return text + "  - assert: {connected: 7}\n", slices.Concat(groups, topics, []string{browsertest.LongName()})
 }

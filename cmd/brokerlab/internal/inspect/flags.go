@@ -23,8 +23,8 @@ credentials, and selects a listener with their protocol. In a lab with several c
 
 The command's own connection counts toward each broker's limits. On the inter-broker listener, which --lab prefers if a super user can log in there, it is
 admitted even at max.connections, and the broker then closes a client's connection, as Kafka does. On a full listener
-the command waits like any client. On Apache Kafka, --lab uses only the listeners of the lab file, not LAB_BROKERS, so
-by default it waits at max.connections too.`
+the command waits like any client, so --lab prefers a listener that has room. On Apache Kafka, --lab uses only the
+listeners of the lab file, not LAB_BROKERS, so by default it waits at max.connections too.`
 
 // kafkaHelp describes --pid, --attach and the Kafka nodes of --lab.
 const kafkaHelp = `Apache Kafka has no request that lists connections. Run the command on the broker's host with --pid, as root or as
