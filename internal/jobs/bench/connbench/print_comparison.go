@@ -83,6 +83,23 @@ func (c *Comparison) Rows() [][]string {
 	return rows
 }
 
+// Distortions returns a warning for each reason why the latencies and rates of a run are not those of its target.
+// Every output that compares the runs must show them.
+func Distortions(runs []Named) (warnings []string) {
+	for _, r := range runs {
+		subject := "The latencies and the rate"
+		if len(runs) > 1 {
+			subject += " of " + r.Name
+		}
+		for _, entry := range r.Result.Unknown {
+			if reason, ok := strings.CutPrefix(entry, distorted); ok {
+				warnings = append(warnings, subject+" are unreliable: "+reason+".")
+			}
+		}
+	}
+	return warnings
+}
+
 // Compare returns the [Comparison.Rows] of the steps alone, with the labels that programs read in JSON output. The row
 // "p50 / p99" of a latency has both values and the ratios of p50. The row of p99 follows it.
 func Compare(runs []Named) [][]string {

@@ -26,7 +26,7 @@ func Page(runs []Named) *report.Page {
 	p := &report.Page{Title: "Connections: " + target, Lead: r.lead(), Sections: r.sections()}
 	p.Header = &report.Header{Tone: r.Verdict.tone(), Text: r.Verdict.Text}
 	p.Sections[0].Headlines = headlines(runs)
-	p.Sections[0].Warnings = distortions(runs)
+	p.Sections[0].Warnings = Distortions(runs)
 	return p
 }
 

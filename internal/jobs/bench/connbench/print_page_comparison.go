@@ -44,7 +44,7 @@ func combinedHeader(runs []Named) *report.Header {
 
 // overviewSection returns the key figures, the settings that differ, and the charts of connections over time.
 func overviewSection(runs []Named, c *Comparison) report.Section {
-	overview := report.Section{Name: "Comparison", Headlines: headlines(runs), Warnings: distortions(runs)}
+	overview := report.Section{Name: "Comparison", Headlines: headlines(runs), Warnings: Distortions(runs)}
 	for _, r := range runs {
 		if text := r.Result.TLSText(); text != "" {
 			overview.Text = append(overview.Text, r.Name+": "+text)
@@ -109,22 +109,6 @@ func headlines(runs []Named) []report.Headline {
 		}
 	}
 	return all
-}
-
-// distortions returns a warning for each reason why the latencies and rates of a run are not those of its target.
-func distortions(runs []Named) (warnings []string) {
-	for _, r := range runs {
-		subject := "The latencies and the rate"
-		if len(runs) > 1 {
-			subject += " of " + r.Name
-		}
-		for _, entry := range r.Result.Unknown {
-			if reason, ok := strings.CutPrefix(entry, distorted); ok {
-				warnings = append(warnings, subject+" are unreliable: "+reason+".")
-			}
-		}
-	}
-	return warnings
 }
 
 // allCompleted reports whether every run completed its step to want connections. The figures of an incomplete step

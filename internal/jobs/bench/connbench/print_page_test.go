@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
@@ -47,6 +48,33 @@ func TestAChartOfMemoryIsInViewWhenThePageOpens(t *testing.T) {
 		if !slices.ContainsFunc(Page(runs).Sections, shown) {
 			t.Errorf("the page of %d runs has no open section with a chart of memory", len(runs))
 		}
+	}
+}
+
+func TestTheChartOfMemoryHasTheReadingsOfTheTable(t *testing.T) {
+	const mib = 1 << 20
+	r := &Result{
+		Seconds: 3.1,
+		Samples: []Sample{{At: time.Second / 2, Resident: 60 * mib}, {At: 3 * time.Second, Resident: 61 * mib}},
+		Phases: []Phase{
+			{Name: phaseConnecting, Want: 10},
+			{Name: phaseSettling, At: time.Second},
+			{Name: phaseConnecting, Want: 100, At: 2 * time.Second},
+		},
+		Steps: []Step{
+			{Want: 10, Storm: &Memory{Resident: 63 * mib}, Settled: &Memory{Resident: 59 * mib}},
+			{Want: 100, Storm: &Memory{Resident: 64 * mib}},
+		},
+	}
+	want := []report.Point{
+		{At: time.Second / 2, Value: 60},
+		{At: time.Second, Value: 63},
+		{At: 2 * time.Second, Value: 59},
+		{At: 3 * time.Second, Value: 61},
+		{At: 3100 * time.Millisecond, Value: 64},
+	}
+	if got := r.memoryCharts()[0].Series[0].Points; !slices.Equal(got, want) {
+		t.Errorf("the chart's points = %v, want %v", got, want)
 	}
 }
 

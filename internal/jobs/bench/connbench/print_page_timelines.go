@@ -209,15 +209,41 @@ func (r *Result) cpuCharts() []report.Timeline {
 	}}
 }
 
-// residentPoints returns the broker's resident memory in MiB, at each sample that has it.
+// residentPoints returns the broker's resident memory in MiB: at each sample that has it, and at the steps' own
+// readings. Tables show those, and a peak can lie between two samples.
 func (r *Result) residentPoints() []report.Point {
 	var points []report.Point
-	for _, s := range r.Samples {
-		if s.Resident > 0 {
-			points = append(points, report.Point{At: s.At, Value: float64(s.Resident) / (1 << 20)})
+	add := func(at time.Duration, bytes int64) {
+		if bytes > 0 {
+			points = append(points, report.Point{At: at, Value: float64(bytes) / (1 << 20)})
 		}
 	}
+	for _, s := range r.Samples {
+		add(s.At, s.Resident)
+	}
+	for i := range r.Steps {
+		s := &r.Steps[i]
+		connecting := slices.IndexFunc(r.Phases, func(p Phase) bool { return p.Name == phaseConnecting && p.Want == s.Want })
+		if connecting < 0 {
+			continue
+		}
+		if s.Storm != nil {
+			add(r.phaseEnd(connecting), s.Storm.Resident)
+		}
+		if s.Settled != nil {
+			add(r.phaseEnd(connecting+1), s.Settled.Resident) // the next phase is that of settling
+		}
+	}
+	slices.SortStableFunc(points, func(a, b report.Point) int { return cmp.Compare(a.At, b.At) })
 	return points
+}
+
+// phaseEnd returns when the i-th phase ended. The last one ends with the run.
+func (r *Result) phaseEnd(i int) time.Duration {
+	if i+1 < len(r.Phases) {
+		return r.Phases[i+1].At
+	}
+	return time.Duration(r.Seconds * float64(time.Second))
 }
 
 const residentChart = "Resident memory of the broker"
