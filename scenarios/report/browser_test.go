@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,6 +52,7 @@ func TestReportsInABrowser(t *testing.T) {
 		for name, check := range map[string]func(*testing.T, *browsertest.Browser, int64){
 			"the failure and its chart come first, and a link opens its detail": checkLinks,
 			"text stays text, is legible, and nothing is loaded":                checkText,
+			"long names hide nothing, and push no column out of view":           checkNames,
 			"each bar of a histogram is beside its label":                       checkHistogram,
 			"equal lines differ, and points are where the axes say":             checkTimeline,
 		} {
@@ -99,6 +101,44 @@ func checkText(t *testing.T, b *browsertest.Browser, width int64) {
 	g.Expect(eval[[]string](b, `all('thead th').filter(e => {
 		const r = document.createRange(); r.selectNodeContents(e); return !e.textContent.includes(' ') && r.getClientRects().length > 1
 	}).map(e => e.textContent)`)).To(BeEmpty(), "headings that break inside a word")
+}
+
+// checkNames puts the names that production has into every part of a report. width is the window's width in pixels.
+func checkNames(t *testing.T, b *browsertest.Browser, width int64) {
+	t.Helper()
+	names := slices.Concat(browsertest.Topics(), browsertest.Principals(), browsertest.Addresses(), []string{browsertest.LongName()})
+	r := report.New("brokerlab", sampleRun())
+	failed := &r.Specs[1]
+	var section report.Section
+	timeline := report.Timeline{Name: browsertest.LongName()}
+	for i, name := range names {
+		at := time.Duration(i) * time.Second
+		points := []report.Point{{At: at, Value: 1}, {At: at + time.Second, Value: float64(2 + i)}}
+		timeline.Series = append(timeline.Series, report.Series{Name: name, Points: points})
+		timeline.Limits = append(timeline.Limits, report.Limit{Name: name, Series: name, Value: float64(3 + i)})
+		timeline.Steps = append(timeline.Steps, report.Step{Number: i + 1, Name: name, At: at})
+		section.Headlines = append(section.Headlines, report.Headline{Name: name, Value: name, Note: name})
+		section.Figures = append(section.Figures, report.Figure{Name: name, Note: name})
+		section.Tables = append(section.Tables, report.Table{Name: name, Columns: []string{name, "count"}, Rows: [][]string{{name, "1"}}})
+		failed.Checks = append(failed.Checks, report.Check{Step: name, Name: name, Expected: name, Observed: name, Source: name, Outcome: outcome.Failed})
+		failed.Latencies = append(failed.Latencies, report.Latency{Name: name})
+		r.Specs = append(r.Specs, report.Spec{Suite: name, Name: name, Outcome: outcome.Passed, Unchecked: []string{name}})
+	}
+	section.Name, section.Chart, section.Text, section.Warnings = timeline.Name, &timeline, names, names
+	failed.Timelines, failed.Figures, failed.Tables = []report.Timeline{timeline}, section.Figures, section.Tables
+	for title, url := range map[string]string{
+		"report-names": savePage(t, r),
+		"page-names":   savePage(t, &report.Page{Title: timeline.Name, Lead: names, Sections: []report.Section{section}}),
+	} {
+		b.Open(url, width)
+		eval[bool](b, `all('details').every(d => d.open = true)`)
+		b.CheckFits(title)
+		b.CheckNoOverlap(title)
+		b.CheckDistinct(title, names...)
+		if isDesktop := width == slices.Max(browsertest.Widths()); isDesktop {
+			NewWithT(t).Expect(eval[[]string](b, `all('.scroll').filter(e => e.scrollWidth > e.clientWidth).map(e => e.innerText)`)).To(BeEmpty())
+		}
+	}
 }
 
 // checkHistogram checks that each bar of a histogram is beside its label, with a length proportional to its count.

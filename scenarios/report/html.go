@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"html/template"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -40,6 +41,7 @@ func renderPage(name string, data any, part Part) ([]byte, error) {
 		"barWidth":   barWidth,
 		"plot":       plotChart,
 		"breakable":  breakable,
+		"cell":       cell,
 		"micros":     Micros,
 		"value":      formatFigure,
 		"seconds":    formatSeconds,
@@ -70,6 +72,17 @@ func scriptHash(script template.JS) string {
 // breakable escapes text and allows a line break after each slash, so that a long path does not break inside a word.
 func breakable(text string) template.HTML {
 	return template.HTML(strings.ReplaceAll(template.HTMLEscapeString(text), "/", "/<wbr>")) //nolint:gosec // the text is escaped before the tags are added
+}
+
+// cell escapes the text of a table cell. A column is as wide as its longest word, so that words and numbers stay whole.
+// A long name would then push the next columns out of view, so a text that has one may break anywhere.
+func cell(text string) template.HTML {
+	const maxWord = 30
+	html := template.HTMLEscapeString(text)
+	if slices.ContainsFunc(strings.Fields(text), func(word string) bool { return len(word) > maxWord }) {
+		html = `<span class="long-name">` + html + `</span>`
+	}
+	return template.HTML(html) //nolint:gosec // the text is escaped before the tags are added
 }
 
 // formatSeconds formats a number of seconds, in milliseconds if it is below 1.
