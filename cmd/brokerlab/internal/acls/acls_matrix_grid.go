@@ -45,7 +45,6 @@ func newMatrixGrid(p *audit.Policy, before44 bool) *matrixGrid {
 }
 
 func (m *matrixGrid) grid(sheets []audit.Sheet, want audit.Want) *aclgrid.Grid {
-	slices.SortStableFunc(sheets, func(a, b audit.Sheet) int { return m.rank(a.Principal) - m.rank(b.Principal) })
 	g := &aclgrid.Grid{
 		Sheets: sheets, Covered: "ACLs that decide a cell", Uncovered: "ACLs that decide no cell",
 		Results: []aclgrid.Result{
@@ -53,7 +52,7 @@ func (m *matrixGrid) grid(sheets []audit.Sheet, want audit.Want) *aclgrid.Grid {
 			cellDenied:    {Label: "denied by an ACL", Symbol: "✗", Colour: "slate"},
 			cellUnmatched: {Label: "denied (no ACL matches)", Symbol: "–", Colour: "grey"},
 		},
-		Others: audit.SomebodyElse,
+		Others: audit.SomebodyElse, SuperUsers: m.policy.SuperUsers,
 		FilterNote: `Besides the names that contain your text, this shows the prefix or * that covers exactly that text, and the rows of ` +
 			`"anybody else" that can apply. Type a whole name to see all that applies to it.`,
 	}
@@ -72,14 +71,6 @@ func (m *matrixGrid) grid(sheets []audit.Sheet, want audit.Want) *aclgrid.Grid {
 		}
 	}
 	return g
-}
-
-// rank puts the super users last, because their cells are all alike.
-func (m *matrixGrid) rank(who string) int {
-	if _, super := m.policy.SuperUsers[who]; super {
-		return 1
-	}
-	return 0
 }
 
 // selects reports whether an ACL is about the selected principal and resource.

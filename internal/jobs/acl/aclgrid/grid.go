@@ -24,6 +24,13 @@ type Grid struct {
 	// Others is the name of a placeholder principal, whose rows apply to every principal without a row of its own for
 	// that resource. It is empty if the grid has no such principal.
 	Others string
+	// SuperUsers has the principals to which ACLs do not apply. The page marks them, and lists them last, because their
+	// cells are all alike.
+	SuperUsers map[string]struct{}
+	// Unnamed has the principals that no ACL names. The page marks them.
+	Unnamed map[string]bool
+	// MadeUp has the resources whose names brokerlab chose as samples. The page marks them.
+	MadeUp map[audit.Resource]bool
 	// FilterNote is a text that the page shows while the user filters by principal or resource. It explains what
 	// applies to the hidden rows.
 	FilterNote string

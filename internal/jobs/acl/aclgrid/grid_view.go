@@ -43,6 +43,8 @@ type gridView struct {
 type principalView struct {
 	Name, Label string
 	Others      bool
+	SuperUser   bool
+	Unnamed     bool
 	Open        bool
 	Sheets      []sheetView
 	Counts      []lineView
@@ -61,10 +63,12 @@ type sheetView struct {
 type columnView struct{ Label, Except, Bits string }
 
 type rowView struct {
-	Type        acl.ResourceType
-	Name, Label string
-	Prefix      bool
-	Cells       []cellView
+	Type   acl.ResourceType
+	Name   string
+	Label  []string // in parts, between which a line may break
+	Prefix bool
+	MadeUp bool
+	Cells  []cellView
 }
 
 type cellView struct {
@@ -84,11 +88,13 @@ func newGridView(g *Grid) *gridView {
 		principal := g.Sheets[i].Principal
 		if i == 0 || principal != g.Sheets[i-1].Principal {
 			p := &principalView{
-				Name:   report.Clean(principal),
-				Label:  gridName(principal),
-				Others: principal == g.Others,
-				counts: make([]int, len(g.Results)),
+				Name:    report.Clean(principal),
+				Label:   gridName(principal),
+				Others:  principal == g.Others,
+				Unnamed: g.Unnamed[principal],
+				counts:  make([]int, len(g.Results)),
 			}
+			_, p.SuperUser = g.SuperUsers[principal]
 			if p.Others {
 				p.Label = "anybody else"
 			}
@@ -112,10 +118,11 @@ func newGridView(g *Grid) *gridView {
 }
 
 // summarize builds each principal's summary of results, without the default result. A principal is urgent if it has a
-// result with [Result.First]. Urgent principals move to the top and start expanded. The others start expanded too
-// if the grid is small or has one principal. No more principals are expanded once maxOpenCells cells are showing.
+// result with [Result.First]. Urgent principals move to the top and start expanded. The others follow, with super
+// users last, and start expanded too if the grid is small or has one principal. No more principals are expanded once
+// maxOpenCells cells are showing.
 func (v *gridView) summarize() {
-	var urgentPrincipals, otherPrincipals []*principalView
+	var urgentPrincipals, otherPrincipals, superUsers []*principalView
 	for _, p := range v.Principals {
 		urgent := false
 		for i, n := range p.counts[:len(p.counts)-1] {
@@ -125,13 +132,16 @@ func (v *gridView) summarize() {
 				urgent = urgent || r.First
 			}
 		}
-		if urgent {
+		switch {
+		case urgent:
 			urgentPrincipals = append(urgentPrincipals, p)
-		} else {
+		case p.SuperUser:
+			superUsers = append(superUsers, p)
+		default:
 			otherPrincipals = append(otherPrincipals, p)
 		}
 	}
-	v.Principals = slices.Concat(urgentPrincipals, otherPrincipals)
+	v.Principals = slices.Concat(urgentPrincipals, otherPrincipals, superUsers)
 	precedingCells := 0
 	for i, p := range v.Principals {
 		shouldOpen := i < len(urgentPrincipals) || v.Total <= maxOpenCells || len(v.Principals) == 1
@@ -150,12 +160,13 @@ func (v *gridView) addSheet(p *principalView, s *audit.Sheet, cells [][]Cell) {
 		row := rowView{
 			Type:   resource.Type,
 			Name:   report.Clean(resource.Name),
-			Label:  gridName(resource.Name),
+			Label:  strings.SplitAfter(gridName(resource.Name), "."),
 			Prefix: resource.Others != "",
+			MadeUp: v.MadeUp[resource],
 		}
 		if row.Prefix {
 			prefix := strings.TrimSuffix(resource.Others, acl.AnyName)
-			row.Name, row.Label = report.Clean(prefix), gridName(prefix)+acl.AnyName
+			row.Name, row.Label = report.Clean(prefix), strings.SplitAfter(gridName(prefix)+acl.AnyName, ".")
 		}
 		for k, cell := range cells[i] {
 			column := sheet.Columns[k]

@@ -45,6 +45,7 @@ func (r *Run) buildGrid(p *policy) (*aclgrid.Grid, error) {
 	}
 	g := &aclgrid.Grid{
 		Sheets: sheets, ACLs: r.gridACLs(p), Covered: "ACLs exercised", Uncovered: "ACLs not exercised",
+		SuperUsers: p.superUsers, Unnamed: unnamedPrincipals(p, sheets), MadeUp: madeUpResources(p),
 		Results: []aclgrid.Result{
 			cellMismatch:  {Label: "not as expected", Symbol: "✗", Colour: "red", First: true},
 			cellFailed:    {Label: "inconclusive", Symbol: "!", Colour: "amber", First: true},
@@ -73,6 +74,41 @@ func (r *Run) buildGrid(p *policy) (*aclgrid.Grid, error) {
 		g.Cells = append(g.Cells, cells)
 	}
 	return g, nil
+}
+
+// unnamedPrincipals returns those of the sheets' principals that no ACL names, such as the stranger that [Plan] invents.
+func unnamedPrincipals(p *policy, sheets []audit.Sheet) map[string]bool {
+	unnamed := map[string]bool{}
+	for i := range sheets {
+		unnamed[sheets[i].Principal] = true
+	}
+	for _, b := range slices.Concat(p.acls, p.omitted) {
+		delete(unnamed, b.Principal)
+	}
+	return unnamed
+}
+
+// madeUpResources returns the resources that [Plan] may invent for these ACLs: samples of a prefix or *, near misses, and
+// those that no ACL names. A lab file does not record who chose a name, so this repeats the choice.
+func madeUpResources(p *policy) map[audit.Resource]bool {
+	patterns := patternSet{}
+	for _, b := range slices.Concat(p.acls, p.omitted) {
+		patterns[b.Pattern] = true
+	}
+	madeUp := map[audit.Resource]bool{}
+	add := func(t acl.ResourceType, names ...string) {
+		for _, name := range names {
+			isNamed := t == acl.Cluster || patterns[acl.Pattern{Type: t, Name: name, Kind: acl.Literal}]
+			madeUp[audit.Resource{Type: t, Name: name}] = !isNamed
+		}
+	}
+	for _, t := range []acl.ResourceType{acl.Topic, acl.Group} {
+		add(t, patterns.unusedName(t, ""))
+	}
+	for pattern := range patterns {
+		add(pattern.Type, append(patterns.sampleNames(pattern), patterns.nearMiss(pattern))...)
+	}
+	return madeUp
 }
 
 // distinctCells holds each cell of a grid once, by a hash of its content. Most cells of a large grid are the same few denials.

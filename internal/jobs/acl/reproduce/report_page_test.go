@@ -56,6 +56,41 @@ func TestOnlyACheckWithoutGapsHasAGreenVerdict(t *testing.T) {
 	}
 }
 
+func TestThePageOfACheckMarksSuperUsersAndMadeUpNames(t *testing.T) {
+	_, book := planAndOpen(t, productionProperties, allowRead("User:zoe", "*", "orders"), prefixed(allowRead("User:zoe", "*", "app")))
+	r := &Run{File: "x.yaml", Results: passingResults(book)}
+	usersOwn := r.Results[slices.IndexFunc(r.Results, func(one Result) bool { return one.query.Name == "app1" })]
+	usersOwn.query.Name = "app.payments"
+	r.Results = append(r.Results, usersOwn)
+	path := filepath.Join(t.TempDir(), report.HTMLFile)
+	if err := os.WriteFile(path, must(r.Report("check").HTML())(t), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	b := browsertest.Start(t)
+	b.Open("file://"+path, browsertest.Widths()[1])
+	texts := func(selector string) []string {
+		return browsertest.Eval[[]string](b, fmt.Sprintf("[...document.querySelectorAll(%q)].map(e => e.textContent)", selector))
+	}
+	principals := texts(".principal summary")
+	first := slices.IndexFunc(principals, func(text string) bool { return strings.Contains(text, "super user") })
+	if first != len(principals)-1 || !strings.HasPrefix(principals[first], "User:kafka") {
+		t.Errorf("principals = %q, want User:kafka last, as the only super user", principals)
+	}
+	for _, text := range principals {
+		if strings.Contains(text, "no ACL names") != strings.Contains(text, "stranger") {
+			t.Errorf("a principal's heading = %q, want only the strangers marked as in no ACL", text)
+		}
+	}
+	got := slices.Compact(slices.Sorted(slices.Values(texts(".sheet tbody th"))))
+	want := []string{
+		"CLUSTER kafka-cluster", "GROUP unnamed made-up name", "TOPIC ap1 made-up name", "TOPIC app.payments", "TOPIC app1 made-up name",
+		"TOPIC orders", "TOPIC orders1 made-up name", "TOPIC unnamed made-up name",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("rows = %q, want %q", got, want)
+	}
+}
+
 func TestThePageOfACheckOpensWithItsFailuresAndShowsWhatWasNotChecked(t *testing.T) {
 	_, book := planAndOpen(t, productionProperties, allowRead("User:ann", "10.1.0.0/16", "orders"), allowRead("User:bob", "*", "orders"), allowRead("Group:dev", "*", "a"))
 	r := &Run{File: "x.yaml", Results: passingResults(book)}
