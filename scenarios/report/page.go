@@ -93,8 +93,8 @@ type Line struct {
 // HTML renders the page.
 func (p *Page) HTML() ([]byte, error) {
 	var part Part
-	for _, s := range p.Sections {
-		if s.Part != nil {
+	for i := range p.Sections {
+		if s := &p.Sections[i]; s.Part != nil {
 			part = *s.Part
 		}
 	}
