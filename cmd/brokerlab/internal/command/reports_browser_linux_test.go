@@ -106,6 +106,15 @@ func TestTheMatrixReportHoldsProductionNames(t *testing.T) {
 		t.Fatalf("acls matrix = %+v, want exit 0", got)
 	}
 	checkReport(t, b, "matrix-names", path, names...)
+	for _, width := range browsertest.Widths() {
+		b.Open("file://"+path, width)
+		// The panel of a selected cell is meant to cover the grid, so the grid is removed.
+		browsertest.Eval[any](b, `document.querySelector("td button:has(.slate)").click();
+			document.querySelectorAll("main > :not(#acl-grid, style), #acl-grid > :not(aside)").forEach(e => e.remove())`)
+		b.CheckFits("matrix-cell")
+		b.CheckNoOverlap("matrix-cell")
+		b.CheckDistinct("matrix-cell", browsertest.Principals()[0], browsertest.Topics()[1], browsertest.Addresses()[1])
+	}
 }
 
 func TestTheCheckReportHoldsProductionNames(t *testing.T) {
