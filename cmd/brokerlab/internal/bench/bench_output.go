@@ -256,9 +256,9 @@ func (o *benchOptions) printText(text *strings.Builder, primaryRuns, comparedRun
 	return nil
 }
 
-// printComparison prints a table that compares the runs, and the settings in which the runs differ. If their names make
-// the table too wide, the runs are numbered, and a legend precedes the table. If no two runs have a step (a connection
-// count) in common, printComparison prints a note instead and returns false.
+// printComparison prints a table that compares the runs, the settings in which the runs differ, and why figures are
+// unreliable. If their names make the table too wide, the runs are numbered, and a legend precedes the table. If no two
+// runs have a step (a connection count) in common, printComparison prints a note instead and returns false.
 func printComparison(text *strings.Builder, runs []connbench.Named) bool {
 	comparison := connbench.NewComparison(runs)
 	rows := comparison.Rows()
@@ -286,6 +286,9 @@ func printComparison(text *strings.Builder, runs []connbench.Named) bool {
 	for _, d := range comparison.Differences {
 		// writing to a strings.Builder cannot fail
 		_ = textfmt.PrintHanging(text, "differs: ", textfmt.Printable(d.Setting+": "+strings.Join(d.Values, " vs. ")))
+	}
+	for _, warning := range connbench.Distortions(runs) {
+		_ = textfmt.PrintHanging(text, "warning: ", textfmt.Printable(warning))
 	}
 	return true
 }

@@ -100,11 +100,11 @@ func TestTheDemoHasOneSpecOfEachFeature(t *testing.T) {
 	if err := json.Unmarshal([]byte(got.out), &specs); err != nil {
 		t.Fatalf("run --list = exit %d %s: %v", got.code, got.errout, err)
 	}
-	var suites []string
+	var names []string
 	for _, s := range specs {
-		suites = append(suites, s.Suite)
+		names = append(names, s.Suite)
 	}
-	if got, want := strings.Join(suites, " "), "acl configpush limits listing"; got != want {
+	if got, want := strings.Join(names, " "), "acl configpush limits listing"; got != want {
 		t.Errorf("the demo has specs of %s, want %s", got, want)
 	}
 }
