@@ -128,7 +128,7 @@ func TestSavedBenchmarksOfReleasesKeepTheirFigures(t *testing.T) {
 	eachReleased(t, "bench.json", func(t *testing.T, file string) {
 		t.Helper()
 		compare := []string{"bench", "connections", "--compare", file}
-		wantOutputOfRelease(t, filepath.Join(filepath.Dir(file), "bench-numbers.json"), append(compare, "--numbers")...)
+		wantOutputOfRelease(t, filepath.Join(filepath.Dir(file), "bench-numbers.json"), append(compare, "--format", "json")...)
 		harness.Brokerlab(t, append(compare, "--baseline", file, "--junit", "", "--assert", "limit=20", "--assert", "waiting=30")...).Expect(t, 0)
 	})
 }

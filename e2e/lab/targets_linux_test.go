@@ -23,16 +23,21 @@ func TestABenchComparesTheValuesOfARepeatedKey(t *testing.T) {
 	if got.Code != 0 || !strings.Contains(got.Stdout, "max.connections=10") || !strings.Contains(got.Stdout, "max.connections=20") {
 		t.Errorf("bench = exit %d, want 0 and both values\n%s%s", got.Code, got.Stdout, got.Stderr)
 	}
-	got = harness.Brokerlab(t, append(bench, "--format", "json")...)
-	var runs []struct {
-		Target struct{ Configs map[string]string }
+	dir := t.TempDir()
+	var doc struct {
+		Comparison struct{ Runs []struct{ Name string } }
 	}
-	if err := json.Unmarshal([]byte(got.Stdout), &runs); err != nil || got.Code != 0 || len(runs) != 2 {
-		t.Fatalf("bench --format json = exit %d, %v, %d runs, want two\n%s", got.Code, err, len(runs), got.Stderr)
+	code := harness.DecodeRun(t, &doc, append(bench, "--save", dir+"/run.json")...)
+	if code != 0 || len(doc.Comparison.Runs) != 2 {
+		t.Fatalf("bench --format json = exit %d, %+v, want two runs", code, doc)
 	}
-	for i, limit := range []string{"10", "20"} {
-		if c := runs[i].Target.Configs; c["max.connections"] != limit || c["max.connections.per.ip"] != "900" {
-			t.Errorf("run %d has the configs %v, want max.connections=%s and the other key", i+1, c, limit)
+	for _, limit := range []string{"10", "20"} {
+		var run struct {
+			Target struct{ Configs map[string]string }
+		}
+		harness.Must(t, json.Unmarshal([]byte(harness.ReadFile(t, dir+"/run-max.connections-"+limit+".json")), &run))
+		if c := run.Target.Configs; c["max.connections"] != limit || c["max.connections.per.ip"] != "900" {
+			t.Errorf("the saved run has the configs %v, want max.connections=%s and the other key", c, limit)
 		}
 	}
 }

@@ -42,7 +42,6 @@ type benchOptions struct {
 	save           string
 	report         string
 	compare        []string
-	numbers        bool
 
 	cutShort *connbench.Result // the run that an interrupt ended, if any
 }
@@ -153,7 +152,6 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 	f.StringVar(&o.save, "save", "", "write the run as JSON to `FILE`, for --compare and --baseline")
 	f.StringVar(&o.report, "report", "", "write a report with plots "+reportPathHelp)
 	f.StringArrayVar(&o.compare, "compare", nil, "compare with the run saved in `FILE`; may be repeated")
-	f.BoolVar(&o.numbers, "numbers", false, "print a comparison as a JSON object with named numbers; --format json prints its table")
 	cli.AddFormat(c, &o.format)
 	return c
 }
@@ -185,9 +183,6 @@ func (o *benchOptions) connectionSteps() ([]int, error) {
 }
 
 func runBenchConnections(ctx context.Context, env cli.Env, o *benchOptions) error {
-	if o.numbers {
-		o.format = cli.FormatJSON
-	}
 	setupErr := cmp.Or(o.useReportDirectory(), o.loadProperties(env)) // both decide the names of the outputs
 	if err := o.checkOutputsDiffer(); err != nil {
 		return err

@@ -197,22 +197,11 @@ type benchDocument struct {
 	Gate       *benchgate.Report     `json:"gate,omitempty"`
 }
 
-// printJSON prints a [benchDocument]. Several runs without --numbers or a gate are printed as the arrays that scripts rely on.
+// printJSON prints a [benchDocument].
 func (o *benchOptions) printJSON(env cli.Env, runs, all []connbench.Named) error {
 	doc := benchDocument{Gate: o.checked}
-	switch {
-	case o.measuring() && !o.plansSeveralRuns():
+	if o.measuring() && !o.plansSeveralRuns() {
 		doc.Result = runs[0].Result
-	case o.numbers || o.checked != nil:
-	case o.measuring() && o.report == "":
-		results := make([]*connbench.Result, len(runs))
-		for i := range runs {
-			results[i] = runs[i].Result
-		}
-		return cli.PrintJSON(env.Stdout, results)
-	default:
-		fmt.Fprintln(env.Stderr, "brokerlab: these are the cells of the table; --numbers prints named numbers")
-		return cli.PrintJSON(env.Stdout, connbench.Compare(all))
 	}
 	if len(all) > 1 || doc.Result == nil {
 		doc.Comparison = connbench.NewComparison(all)

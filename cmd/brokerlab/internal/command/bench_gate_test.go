@@ -102,12 +102,8 @@ func TestABenchChecksItsOutputPathsBeforeItConnects(t *testing.T) {
 	}
 }
 
-func TestAComparisonInJSONKeepsItsRowsAndOffersNamedNumbers(t *testing.T) {
+func TestAComparisonInJSONHasNamedNumbers(t *testing.T) {
 	both := benchArgs("--compare", savedBench, "--compare", savedBench)
-	var rows [][]string
-	if got := run(t, append(both, "--format", "json")...); json.Unmarshal([]byte(got.out), &rows) != nil || len(rows) < 10 {
-		t.Errorf("--format json = %q, want rows of strings", got.out)
-	}
 	var doc struct {
 		Comparison struct {
 			Figures []struct {
@@ -117,9 +113,9 @@ func TestAComparisonInJSONKeepsItsRowsAndOffersNamedNumbers(t *testing.T) {
 			}
 		}
 	}
-	got := run(t, append(both, "--numbers")...)
+	got := run(t, append(both, "--format", "json")...)
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil || len(doc.Comparison.Figures) == 0 {
-		t.Fatalf("--numbers = %q, %v", got.out, err)
+		t.Fatalf("--format json = %q, %v", got.out, err)
 	}
 	if f := doc.Comparison.Figures[0]; f.Name != "connected" || f.Step != 10 || f.Values[1] != 10 {
 		t.Errorf("the first figure is %+v, want 10 connected at step 10", f)

@@ -45,22 +45,15 @@ func TestEachPercentileHasItsOwnRatio(t *testing.T) {
 		!hasRow(rows, "100", "first response p99", "153 ms", "5.66 s", "37.00") {
 		t.Errorf("Rows() = %q, want a row each for p50 and p99", rows)
 	}
-	if rows := Compare(runs); !hasRow(rows, "100", "first response p50 / p99", "1 ms / 153 ms", "3 ms / 5.66 s", "3.00") ||
-		!hasRow(rows, "100", "first response p99", "153 ms", "5.66 s", "37.00") {
-		t.Errorf("Compare() = %q, want both ratios in one row", rows)
-	}
-	if !slices.ContainsFunc(Compare(runs), func(row []string) bool { return row[1] == "target cpu by connection" }) {
-		t.Errorf("Compare() = %q, want the labels of the first release", Compare(runs))
-	}
 	f := c.Figures[slices.IndexFunc(c.Figures, func(f ComparedFigure) bool { return f.Name == "response.p99" && f.Step == 100 })]
 	if f.Unit != "microseconds" || *f.Values[1] != 5_661_000 || *f.Ratios[1] != 37 {
 		t.Errorf("response.p99 = %+v, want 5,661,000 microseconds and a ratio of 37", f)
 	}
 }
 
-func TestProgramsFindUnconnectedClientsInTheRowFailed(t *testing.T) {
-	if rows := Compare(slowTail(t)); !hasRow(rows, "100", "failed", "48", "48", "1.00") {
-		t.Errorf("Compare() = %q, want the row failed", rows)
+func TestUnconnectedClientsHaveARow(t *testing.T) {
+	if rows := NewComparison(slowTail(t)).Rows(); !hasRow(rows, "100", "unconnected", "48", "48", "1.00") {
+		t.Errorf("Rows() = %q, want a row with 48 of each run", rows)
 	}
 }
 

@@ -66,9 +66,10 @@ func TestARampEndsWithAllUpAndTellsWhatConnectionsCost(t *testing.T) {
 			if err != nil || strings.Count(string(page), "<figure") < 4 || !strings.Contains(string(page), "Side by side") {
 				t.Errorf("HTML() = %d bytes, %v", len(page), err)
 			}
-			rows := Compare([]Named{{"a", r}, {"b", saved}})
+			rows := NewComparison([]Named{{"a", r}, {"b", saved}}).Rows()
+			rows = slices.DeleteFunc(rows, func(row []string) bool { return row[0] == "all steps" })
 			if last := rows[len(rows)-1]; len(rows) < 10 || last[0] != "30" || last[len(last)-1] != "1.00" {
-				t.Errorf("Compare() = %v", rows)
+				t.Errorf("Rows() = %v", rows)
 			}
 		})
 	}

@@ -99,39 +99,3 @@ func Distortions(runs []Named) (warnings []string) {
 	}
 	return warnings
 }
-
-// Compare returns the [Comparison.Rows] of the steps alone, with the labels that programs read in JSON output. The row
-// "p50 / p99" of a latency has both values and the ratios of p50. The row of p99 follows it.
-func Compare(runs []Named) [][]string {
-	c := NewComparison(runs)
-	rows := [][]string{c.heading()}
-	for i := range c.Figures {
-		f := &c.Figures[i]
-		if !f.hasRow() || f.Step == allSteps {
-			continue
-		}
-		if strings.HasSuffix(f.Name, ".p99") {
-			appendP99(rows[len(rows)-1], f)
-		}
-		rows = append(rows, f.row(f.releasedLabel()))
-	}
-	return rows
-}
-
-// appendP99 adds the values of p99 to the row of the same latency's p50.
-func appendP99(p50Row []string, p99 *ComparedFigure) {
-	p50Row[labelColumns-1] += " / p99"
-	for run, text := range p99.valueTexts() {
-		if p50Row[labelColumns+run] != unknownValue {
-			p50Row[labelColumns+run] += " / " + text
-		}
-	}
-}
-
-// releasedLabel returns the label that the figure had in the first release.
-func (f *ComparedFigure) releasedLabel() string {
-	if f.Name == "unconnected" {
-		return "failed"
-	}
-	return strings.Replace(f.figure.label, " per connection", " by connection", 1)
-}
