@@ -78,7 +78,7 @@ func (r *stepResolver) noteLockouts(step *Step) {
 	checks := slices.Concat(step.Until, step.Assert)
 	for i := range checks {
 		c := &checks[i]
-		countsServed := c.Metric.Name == "connected" || c.Metric.Name == "working"
+		countsServed := c.Metric.Has(condition.CountsServed)
 		if countsServed && c.Op == condition.Equal && c.Value == 0 {
 			r.lockedOut[c.Prefix] = true
 		}

@@ -184,7 +184,7 @@ func (s *Step) Disturbs(group *Clients, lab *Lab) bool {
 // "connected" or "waiting" metric, it covers at least one connected group that s disturbs, and none of those groups
 // sends requests.
 func (r *stepResolver) countsOnlySilentClients(s *Step, c *Check) bool {
-	if c.Metric.Name != "connected" && c.Metric.Name != "waiting" {
+	if !c.Metric.Is(condition.Connected, condition.Waiting) {
 		return false
 	}
 	if !s.Action.traits().Disturbs {
@@ -210,5 +210,5 @@ func holdsAtStart(c Check) bool { return c.Metric.Counter && c.HoldsAtZero() }
 
 // needsClients reports whether c can hold only after newly started clients have done something.
 func needsClients(c Check) bool {
-	return !c.HoldsAtZero() || c.Metric.Name == "waiting" || c.Metric.Latency != ""
+	return !c.HoldsAtZero() || c.Metric.Is(condition.Waiting) || c.Metric.IsLatency()
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/internal/step/health"
 )
 
@@ -14,20 +15,20 @@ type Counter string
 // The counters. A connection that ends counts as one of refused, dropped and failed, unless the client closed it on
 // purpose or it failed for a local reason, such as a lack of file descriptors.
 const (
-	CountAttempts Counter = "attempts" // connection attempts started
-	CountRefused  Counter = "refused"  // connections that ended before their first response
-	CountDropped  Counter = "dropped"  // connections that ended after their first response
-	CountFailed   Counter = "failed"   // connections that ended with a TLS or SASL error
-	CountOpened   Counter = "opened"   // connections that completed their setup, including TLS and SASL
-	CountTimeouts Counter = "timeouts" // refused or dropped connections on which the client timed out
+	CountAttempts = Counter(condition.Attempts) // connection attempts started
+	CountRefused  = Counter(condition.Refused)  // connections that ended before their first response
+	CountDropped  = Counter(condition.Dropped)  // connections that ended after their first response
+	CountFailed   = Counter(condition.Failed)   // connections that ended with a TLS or SASL error
+	CountOpened   = Counter("opened")           // connections that completed their setup, including TLS and SASL
+	CountTimeouts = Counter(condition.Timeouts) // refused or dropped connections on which the client timed out
 
-	CountResponses Counter = "responses" // responses to PushConfig and to the requests of a behaviour
-	CountErrors    Counter = "errors"    // responses with an error code
-	CountDenied    Counter = "denied"    // responses with an authorization error
-	CountThrottled Counter = "throttled" // responses with a throttle time
-	CountRecords   Counter = "records"   // records acknowledged or fetched
+	CountResponses = Counter(condition.Responses) // responses to PushConfig and to the requests of a behaviour
+	CountErrors    = Counter(condition.Errors)    // responses with an error code
+	CountDenied    = Counter(condition.Denied)    // responses with an authorization error
+	CountThrottled = Counter(condition.Throttled) // responses with a throttle time
+	CountRecords   = Counter(condition.Records)   // records acknowledged or fetched
 
-	CountRebalances Counter = "rebalances" // partition assignments received by consumers that run a real library
+	CountRebalances = Counter(condition.Rebalances) // partition assignments received by consumers that run a real library
 )
 
 // AdmissionLatency runs from when a client of a [Population] was due to connect, or lost its connection, until it is

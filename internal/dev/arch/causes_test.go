@@ -32,7 +32,7 @@ func usableByCauses() map[string][]string {
 			"Cause*", "CheckResult", "Failed", "Failure", "Finding", "FullLimit", "Group*", "HeavyLoss", "Unmet",
 		},
 		scenariofile + "plan": {
-			"*Config", "*Metric", "AppMetrics", "Applied", "AsWritten", "Covers", "Detour", "Family", "Is*", "Never", "Node",
+			"*Config", "AppMetrics", "Applied", "AsWritten", "Covers", "Detour", "Is*", "Never", "Node",
 			"Obstacle", "Permissions", "Plan", "Quota", "Reconnect", "RunnerListener", "State", "Step", "Subscribes", "Unbound",
 		},
 

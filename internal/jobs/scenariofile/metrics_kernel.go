@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/onsi/ginkgo/v2"
 
@@ -40,7 +39,7 @@ type kernelCount struct {
 }
 
 func isKernelCount(c *topology.Check) bool {
-	return c.Metric.Prefix == condition.NodePrefix && strings.HasPrefix(c.Metric.Name, "kernel.")
+	return c.Metric.Prefix == condition.NodePrefix && c.Metric.Has(condition.FromKernel)
 }
 
 // start begins to count, if a condition needs that.
@@ -128,11 +127,11 @@ func (k *kernelCount) observeOverflows() condition.Observation {
 	return condition.Between(float64(max(0, all-elsewhere)), float64(all), "ListenOverflows of the broker's network namespace")
 }
 
-func (k *kernelCount) observe(ctx context.Context, metric string) condition.Observation {
-	if metric == plan.OverflowsMetric {
+func (k *kernelCount) observe(ctx context.Context, metric condition.Family) condition.Observation {
+	if metric == condition.KernelOverflows {
 		return k.observeOverflows()
 	}
-	if metric == servedMaxMetric {
+	if metric == condition.KernelServedMax {
 		k.observer.VerifyMarks()
 	}
 	counts, err := k.observer.Counts(ctx)
@@ -143,19 +142,19 @@ func (k *kernelCount) observe(ctx context.Context, metric string) condition.Obse
 }
 
 // observeKernel reads a gauge or a mark. Sockets that the broker has closed, and that only wait for TCP to end, do not count.
-func observeKernel(counts *broker.KernelReport, metric string) condition.Observation {
-	if counts.Lost["drift"] > 0 || counts.Mode != broker.KernelModeFull && metric != establishedMetric {
+func observeKernel(counts *broker.KernelReport, metric condition.Family) condition.Observation {
+	if counts.Lost["drift"] > 0 || counts.Mode != broker.KernelModeFull && metric != condition.KernelEstablished {
 		return withoutEBPF(counts)
 	}
 	var low, high int64
 	for i := range counts.Ports {
 		p := &counts.Ports[i]
 		switch metric {
-		case establishedMetric:
+		case condition.KernelEstablished:
 			low, high = low+p.Established-p.Closing, high+p.Established-p.Closing
-		case "kernel.tls": // the kernel does not say which of the closing sockets had TLS
+		case condition.KernelTLS: // the kernel does not say which of the closing sockets had TLS
 			low, high = low+max(p.TLS-p.Closing, 0), high+min(p.TLS+p.Unknown, p.Established-p.Closing)
-		case "kernel.served":
+		case condition.KernelServed:
 			low, high = low+p.Served, high+p.Served
 		default:
 			low, high = counts.Group.ServedMax, counts.Group.ServedMax
@@ -176,11 +175,11 @@ func withoutEBPF(counts *broker.KernelReport) condition.Observation {
 
 // needsEBPF reports whether c can pass only with eBPF. The socket table gives a lower bound of the established connections.
 func needsEBPF(c *topology.Check) bool {
-	if !isKernelCount(c) || c.Metric.Name == plan.OverflowsMetric {
+	if !isKernelCount(c) || c.Metric.Is(condition.KernelOverflows) {
 		return false
 	}
 	lowerBoundCanPass := c.Check(condition.AtLeast(c.Value+1, "")).Outcome == outcome.Passed
-	return c.Metric.Name != establishedMetric || !lowerBoundCanPass
+	return !c.Metric.Is(condition.KernelEstablished) || !lowerBoundCanPass
 }
 
 // untilWithoutEBPF returns the conditions that the step would wait for in vain, as not measured.

@@ -18,8 +18,6 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-const attemptsMetric = "kernel.attempts"
-
 // subnetCounts reads the connections and attempts of subnets.
 type subnetCounts struct {
 	plan *plan.Plan
@@ -34,7 +32,7 @@ func (sc *subnetCounts) observe(ctx context.Context, c *topology.Check) (conditi
 		return condition.Observation{}, false
 	}
 	read, before, source := outgoingConnections, map[string]int{}, "the subnet's socket table"
-	if c.Metric.Name == attemptsMetric {
+	if c.Metric.Is(condition.KernelAttempts) {
 		read = activeOpens
 		before = sc.attempts
 		source = "the subnet's TCP counters"
@@ -53,7 +51,7 @@ func (sc *subnetCounts) observe(ctx context.Context, c *topology.Check) (conditi
 		earlier += before[name]
 	}
 	o := condition.Exactly(float64(sum), source)
-	if sum == 0 && c.Metric.Name == attemptsMetric && !slices.ContainsFunc(c.Subnets, sc.hasConnections) {
+	if sum == 0 && c.Metric.Is(condition.KernelAttempts) && !slices.ContainsFunc(c.Subnets, sc.hasConnections) {
 		o.Empty, o.Note = true, "the subnet has neither attempts nor open connections"
 		if earlier == 0 { // no rule on clients notices a program that has never connected
 			const why = "nothing in the subnet has ever tried to connect: first wait until kernel.established is above 0"
@@ -73,7 +71,7 @@ func (sc *subnetCounts) resetAttempts() (err error) {
 	sc.attempts = map[string]int{}
 	for _, c := range sc.plan.Checks() {
 		for _, name := range c.Subnets {
-			if _, done := sc.attempts[name]; done || c.Metric.Name != attemptsMetric {
+			if _, done := sc.attempts[name]; done || !c.Metric.Is(condition.KernelAttempts) {
 				continue
 			}
 			if sc.attempts[name], err = sc.readInSubnet(name, activeOpens); err != nil {

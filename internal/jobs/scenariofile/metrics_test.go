@@ -46,7 +46,7 @@ func TestAKernelCountDecidesOnlyWhatItsBoundsAllow(t *testing.T) {
 		{mixed, "kernel.tls = 5", outcome.Inconclusive},
 	} {
 		check := parseCheck(t, c.condition)
-		if got := verdict.Judge("assert", check, observeKernel(&c.counts, check.Metric.Name)); got.Outcome != c.want {
+		if got := verdict.Judge("assert", check, observeKernel(&c.counts, check.Metric.Family)); got.Outcome != c.want {
 			t.Errorf("%s on %+v = %s, want %s", c.condition, c.counts, got.Outcome, c.want)
 		}
 	}

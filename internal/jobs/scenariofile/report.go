@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -45,7 +46,7 @@ func (s *StepResult) attach(clients []topology.Clients, tallies verdict.Tallies)
 	for i := range clients {
 		group := clients[i].Name
 		tally := tallies.Sum(group)
-		for _, name := range []string{"admission", "request", "delay"} {
+		for _, name := range []condition.Family{condition.Admission, condition.Request, condition.Delay} {
 			if finished := tally.Finished[latencies[name]]; len(finished) > 0 {
 				title := fmt.Sprintf("step %d, %s: %s (finished)", s.Number, group, name)
 				report.Attach(report.NewLatency(title, histogramOf(finished, scale)))

@@ -55,13 +55,13 @@ func (c *currentStep) unmetChecks() []verdict.Unmet {
 }
 
 // failedMetric returns the family of the first client metric that is why the last step did not pass, or "".
-func (c *currentStep) failedMetric() string {
+func (c *currentStep) failedMetric() condition.Family {
 	if c.StepResult == nil || c.Outcome == outcome.Passed {
 		return ""
 	}
 	for _, u := range c.unmetChecks() {
 		if u.Condition != nil && u.Condition.Metric.Prefix == condition.GroupPrefix {
-			return plan.Family(u.Condition.Metric.Name)
+			return u.Condition.Metric.Family
 		}
 	}
 	return ""
@@ -77,7 +77,7 @@ func (c *currentStep) noteWaitFor(clients string, waited time.Duration) {
 // restartNote returns a warning if the step started a brokerlab broker after a downtime and has a condition on delay,
 // because such a delay says little about Apache Kafka. Otherwise it returns nil.
 func (c *currentStep) restartNote(s *plan.Step) []string {
-	isOnDelay := func(check topology.Check) bool { return plan.Family(check.Metric.Name) == "delay" }
+	isOnDelay := func(check topology.Check) bool { return check.Metric.Is(condition.Delay) }
 	if c.downtime == 0 || !slices.ContainsFunc(slices.Concat(s.Until, s.Assert), isOnDelay) {
 		return nil
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
 	"github.com/brokerlab/brokerlab/internal/spec/conntimeline"
 	"github.com/brokerlab/brokerlab/internal/spec/labfeed"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -28,7 +29,7 @@ const (
 	// sampleTime is how long a broker may take to give its count.
 	sampleTime = 2 * time.Second
 
-	connectedSeries = "connected"
+	connectedSeries = string(condition.Connected)
 )
 
 // timeline samples a run for its charts and its live page. It reads totals from the brokers' metrics and the kernel's
@@ -149,7 +150,7 @@ func (tl *timeline) readKernel(ctx context.Context, name string) (_ *protocol.De
 	if err != nil {
 		return nil, err.Error()
 	}
-	if o := observeKernel(&counts, "kernel.established"); !o.Measured {
+	if o := observeKernel(&counts, condition.KernelEstablished); !o.Measured {
 		return nil, o.Note
 	}
 	tl.arrivals.add(name, &counts, time.Now())
@@ -218,7 +219,7 @@ func (tl *timeline) attach() {
 	if len(tl.plan.Lab.Scenario.Clients) > 0 {
 		tl.connected.Name = connectedSeries
 		tl.connected.Source = "clients"
-		tl.waiting.Name = "waiting"
+		tl.waiting.Name = string(condition.Waiting)
 		tl.waiting.Source = "clients"
 		tl.waiting.Secondary = true
 		clients = []report.Series{tl.connected, tl.waiting}

@@ -67,13 +67,13 @@ func (tl *timeline) sampleApps(at time.Duration, now verdict.Tallies) {
 }
 
 // attachApps adds the charts of working and delay. That of the failed metric leads.
-func (tl *timeline) attachApps(failed string) {
+func (tl *timeline) attachApps(failed condition.Family) {
 	working := report.Timeline{
-		Name: "Working applications", Steps: tl.steps, Lead: failed == "working",
+		Name: "Working applications", Steps: tl.steps, Lead: failed == condition.Working,
 		Note: fmt.Sprintf("An application that gets no response counts until its request is %v overdue.", condition.Overdue),
 	}
 	delay := report.Timeline{
-		Name: "Delay of applications", Unit: "s", Steps: tl.steps, Lead: failed == "delay",
+		Name: "Delay of applications", Unit: "s", Steps: tl.steps, Lead: failed == condition.Delay,
 		Note: "Each point is the longest delay that has ended since the previous one, or the age of the oldest record or commit that waits.",
 	}
 	for _, name := range slices.Sorted(maps.Keys(tl.apps)) {

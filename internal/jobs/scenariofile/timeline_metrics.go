@@ -28,14 +28,14 @@ func newMetricLines(p *plan.Plan) metricLines {
 	var all metricLines
 	clients := p.File.Scenario.Clients
 	for _, c := range p.Checks() {
-		family := plan.Family(c.Metric.Name)
-		if c.Metric.Prefix != condition.GroupPrefix || slices.Contains([]string{"connected", "waiting", "working", "delay"}, family) {
+		hasOtherChart := c.Metric.Is(condition.Connected, condition.Waiting, condition.Working, condition.Delay)
+		if c.Metric.Prefix != condition.GroupPrefix || hasOtherChart {
 			continue
 		}
 		for i := range clients[:min(len(clients), groupsShown)] {
 			group := clients[i].Name
-			isKnown := func(l *metricLine) bool { return l.group == group && plan.Family(l.metric.Name) == family }
-			if plan.Covers(c, group) && !plan.Unacknowledged(&clients[i], family) && !slices.ContainsFunc(all, isKnown) {
+			isKnown := func(l *metricLine) bool { return l.group == group && l.metric.Is(c.Metric.Family) }
+			if plan.Covers(c, group) && !plan.Unacknowledged(&clients[i], &c.Metric) && !slices.ContainsFunc(all, isKnown) {
 				all = append(all, &metricLine{metric: &c.Metric, group: group})
 			}
 		}
@@ -49,9 +49,9 @@ func (all metricLines) add(period verdict.Tallies) {
 		switch t := period[l.group]; {
 		case t == nil:
 		case l.metric.Counter:
-			l.value += float64(t.Counts[fleet.Counter(l.metric.Name)])
-		case l.metric.Latency != "":
-			name := verdict.Latencies()[l.metric.Latency]
+			l.value += float64(t.Counts[fleet.Counter(l.metric.Family)])
+		case l.metric.IsLatency():
+			name := verdict.Latencies()[l.metric.Family]
 			for _, samples := range [][]time.Duration{t.Finished[name], t.Pending[name], t.GivenUp[name]} {
 				if len(samples) > 0 {
 					l.value = max(l.value, slices.Max(samples).Seconds())
@@ -67,17 +67,17 @@ func (all metricLines) add(period verdict.Tallies) {
 func (all metricLines) sample(at time.Duration) {
 	for _, l := range all {
 		l.points = append(l.points, report.Point{At: at, Value: l.value})
-		if l.metric.Latency != "" {
+		if l.metric.IsLatency() {
 			l.value = 0
 		}
 	}
 }
 
 // attachMetric adds the chart of a family of metrics, if it has lines.
-func (tl *timeline) attachMetric(family string) {
-	chart := report.Timeline{Name: "The metric " + family, Steps: tl.steps, Lead: true}
+func (tl *timeline) attachMetric(family condition.Family) {
+	chart := report.Timeline{Name: "The metric " + string(family), Steps: tl.steps, Lead: true}
 	for _, l := range tl.metrics {
-		if plan.Family(l.metric.Name) != family {
+		if !l.metric.Is(family) {
 			continue
 		}
 		points := conntimeline.WithGaps(l.points, tl.silence())
@@ -85,7 +85,7 @@ func (tl *timeline) attachMetric(family string) {
 		if l.metric.Counter {
 			chart.Note = "Each point is the count since the start of the run. A condition counts only its own step."
 		}
-		if l.metric.Latency != "" {
+		if l.metric.IsLatency() {
 			chart.Unit = "s"
 			chart.Note = "Each point is the longest time that has ended since the previous one, or that still lasts."
 		}

@@ -38,15 +38,146 @@ const (
 	ProgramPrefix
 )
 
+// Family is the name of a metric without its percentile.
+type Family string
+
+// The metrics of scenario files. docs/scenario-reference.md defines them.
+const (
+	Connected   Family = "connected"
+	Waiting     Family = "waiting"
+	Working     Family = "working"
+	Connections Family = "connections"
+
+	Attempts   Family = "attempts"
+	Refused    Family = "refused"
+	Dropped    Family = "dropped"
+	Failed     Family = "failed"
+	Timeouts   Family = "timeouts"
+	Responses  Family = "responses"
+	Errors     Family = "errors"
+	Denied     Family = "denied"
+	Throttled  Family = "throttled"
+	Records    Family = "records"
+	Rebalances Family = "rebalances"
+
+	Connect   Family = "connect"
+	Handshake Family = "handshake"
+	Admission Family = "admission"
+	Request   Family = "request"
+	Delay     Family = "delay"
+
+	BrokerRSS         Family = "broker.rss"
+	BrokerConnections Family = "broker.connections"
+	KernelEstablished Family = "kernel.established"
+	KernelTLS         Family = "kernel.tls"
+	KernelServed      Family = "kernel.served"
+	KernelServedMax   Family = "kernel.served.max"
+	KernelOverflows   Family = "kernel.overflows"
+	KernelAttempts    Family = "kernel.attempts"
+	Mismatches        Family = "mismatches"
+)
+
+// Traits is a set of facts about a metric. The runner tests for a trait instead of listing metrics.
+type Traits uint
+
+// The traits.
+const (
+	CountsServed      Traits = 1 << iota // the clients or applications that have service
+	CountsTraffic                        // the results of requests
+	CountsSuccesses                      // something of clients that harm lowers
+	CountsConnections                    // open connections
+	CountsAttempts                       // attempts to connect
+
+	NeedsApp       // only applications have it
+	NeedsResponses // a group with acks 0 lacks it
+	FromKernel     // the kernel counts it
+
+	ShowsLockout  // a condition on it can expect that connections are kept out
+	ShowsDenials  // a condition on it can expect denied requests
+	ShowsFailures // a condition on it can expect other errors
+	ShowsBacklog  // a condition on it can expect that a group is throttled and behind
+
+	WorseByQuota      // a byte-rate quota makes it worse
+	WorseByErrors     // a response with an error makes it worse
+	WorseByReconnects // a connection that is closed and opened again makes it worse
+
+	onlyInScenarios // benchmarks lack it
+)
+
+// table has a row for each family, in the order in which errors list them. A [Duration] stands for its percentiles.
+//
+//nolint:gochecknoglobals // immutable
+var table = []Metric{
+	{
+		Family: Connected, Prefix: GroupPrefix, HasShare: true,
+		Traits: CountsServed | CountsSuccesses | ShowsLockout | ShowsFailures | WorseByReconnects,
+	},
+	{Family: Waiting, Prefix: GroupPrefix, HasShare: true, Traits: ShowsLockout | ShowsFailures | WorseByReconnects},
+	{Family: Attempts, Prefix: GroupPrefix, Counter: true, Traits: CountsAttempts | WorseByReconnects},
+	{Family: Refused, Prefix: GroupPrefix, Counter: true, HasShare: true, Traits: ShowsLockout | ShowsFailures},
+	{Family: Dropped, Prefix: GroupPrefix, Counter: true, HasShare: true, Traits: ShowsLockout | WorseByReconnects},
+	{Family: Failed, Prefix: GroupPrefix, Counter: true, HasShare: true, Traits: ShowsFailures},
+	{
+		Family: Denied, Prefix: GroupPrefix, Counter: true, HasShare: true,
+		Traits: NeedsResponses | ShowsDenials | ShowsFailures | WorseByErrors,
+	},
+	{
+		Family: Throttled, Prefix: GroupPrefix, Counter: true, HasShare: true,
+		Traits: NeedsResponses | ShowsBacklog | WorseByQuota,
+	},
+	{Family: Connect, Prefix: GroupPrefix, Unit: Duration},
+	{Family: Handshake, Prefix: GroupPrefix, Unit: Duration},
+	{Family: Admission, Prefix: GroupPrefix, Unit: Duration},
+	{Family: Request, Prefix: GroupPrefix, Unit: Duration, Traits: NeedsResponses | WorseByQuota},
+	{Family: BrokerRSS, Prefix: NodePrefix, Unit: Bytes},
+	{Family: BrokerConnections, Prefix: NodePrefix, Traits: CountsConnections},
+	{Family: KernelEstablished, Prefix: NodePrefix, Traits: CountsConnections | FromKernel},
+	{Family: KernelTLS, Prefix: NodePrefix, Traits: CountsConnections | FromKernel},
+	{Family: KernelServed, Prefix: NodePrefix, Traits: CountsConnections | FromKernel},
+	{Family: KernelServedMax, Prefix: NodePrefix, Traits: CountsConnections | FromKernel},
+	{Family: KernelOverflows, Prefix: NodePrefix, Counter: true, Traits: FromKernel},
+
+	{Family: Delay, Prefix: GroupPrefix, Unit: Duration, Traits: onlyInScenarios | NeedsApp | WorseByQuota | WorseByErrors},
+	{
+		Family: Timeouts, Prefix: GroupPrefix, Counter: true, HasShare: true,
+		Traits: onlyInScenarios | ShowsLockout | WorseByQuota,
+	},
+	{
+		Family: Responses, Prefix: GroupPrefix, Counter: true,
+		Traits: onlyInScenarios | CountsTraffic | CountsSuccesses | NeedsResponses | ShowsFailures | ShowsBacklog |
+			WorseByQuota,
+	},
+	{
+		Family: Errors, Prefix: GroupPrefix, Counter: true, HasShare: true,
+		Traits: onlyInScenarios | NeedsResponses | ShowsDenials | ShowsFailures | WorseByQuota | WorseByErrors,
+	},
+	{
+		Family: Records, Prefix: GroupPrefix, Counter: true,
+		Traits: onlyInScenarios | CountsTraffic | CountsSuccesses | NeedsResponses | ShowsDenials | ShowsFailures |
+			ShowsBacklog | WorseByQuota | WorseByErrors,
+	},
+	{Family: Rebalances, Prefix: GroupPrefix, Counter: true, Traits: onlyInScenarios | WorseByErrors},
+	{
+		Family: Working, Prefix: GroupPrefix, HasShare: true,
+		Traits: onlyInScenarios | CountsServed | CountsSuccesses | NeedsApp | ShowsLockout | ShowsDenials |
+			ShowsFailures | ShowsBacklog | WorseByQuota | WorseByErrors,
+	},
+	{Family: Connections, Prefix: GroupPrefix, Traits: onlyInScenarios | CountsConnections | CountsSuccesses},
+	{Family: Mismatches, Prefix: NodePrefix, Traits: onlyInScenarios},
+	{Family: KernelAttempts, Prefix: SubnetPrefix, Counter: true, Traits: onlyInScenarios | CountsAttempts | FromKernel},
+	{Family: KernelEstablished, Prefix: SubnetPrefix, Traits: onlyInScenarios | CountsConnections | FromKernel},
+}
+
 // Metric is something that a condition can be about.
 type Metric struct {
-	Name   string
+	Name   string // as it is written, such as admission.p99
+	Family Family // "" for a metric that the caller defines
+	Traits Traits
 	Unit   Unit
 	Prefix Prefix
 	// Counter is set for a count of events, which starts at 0.
 	Counter bool
-	// Latency and Percent are set for a percentile: admission.p99 has "admission" and 99. The maximum has 100.
-	Latency string
+	// Percent is set for a percentile: admission.p99 has 99. The maximum has 100.
 	Percent int
 	// PerMillion is the percentile with its decimals: delay.p99.9 has 999,000.
 	PerMillion int
@@ -56,46 +187,46 @@ type Metric struct {
 	Names []string
 }
 
-// Metrics are those that benchmarks and scenario files share.
-func Metrics() []Metric {
-	var all []Metric
-	for _, name := range []string{"connected", "waiting", "attempts", "refused", "dropped", "failed", "denied", "throttled"} {
-		all = append(all, Metric{Name: name, Prefix: GroupPrefix, Counter: name != "connected" && name != "waiting"})
+// Is reports whether m belongs to one of the families.
+func (m *Metric) Is(families ...Family) bool { return slices.Contains(families, m.Family) }
+
+// Has reports whether m has one of the traits.
+func (m *Metric) Has(traits Traits) bool { return m.Traits&traits != 0 }
+
+// IsLatency reports whether m is a percentile or the maximum of a latency.
+func (m *Metric) IsLatency() bool { return m.PerMillion > 0 }
+
+// FamiliesWith returns the families that have one of the traits.
+func FamiliesWith(traits Traits) []Family {
+	var families []Family
+	for _, m := range table {
+		if m.Has(traits) {
+			families = append(families, m.Family)
+		}
 	}
-	for _, latency := range []string{"connect", "handshake", "admission", "request"} {
-		all = append(all, percentiles(latency)...)
-	}
-	all = append(all, Metric{Name: "broker.rss", Unit: Bytes, Prefix: NodePrefix})
-	for _, name := range []string{"broker.connections", "kernel.established", "kernel.tls", "kernel.served", "kernel.served.max", "kernel.overflows"} {
-		all = append(all, Metric{Name: name, Prefix: NodePrefix, Counter: name == "kernel.overflows"})
-	}
-	return all
+	return families
 }
 
-// percentiles returns the metrics of a latency.
-func percentiles(latency string) []Metric {
-	var all []Metric
-	for _, p := range []struct {
-		suffix  string
-		percent int
-	}{{".p50", 50}, {".p90", 90}, {".p99", 99}, {".max", 100}} {
-		all = append(all, percentileOf(latency, p.suffix, p.percent*onePercent))
+// Metrics are those that benchmarks and scenario files share. A benchmark has no shares.
+func Metrics() []Metric {
+	all := slices.DeleteFunc(ScenarioMetrics(), func(m Metric) bool { return m.Has(onlyInScenarios) })
+	for i := range all {
+		all[i].HasShare = false
 	}
 	return all
 }
 
 // ScenarioMetrics are [Metrics] and those that only scenario files have.
 func ScenarioMetrics() []Metric {
-	all := append(Metrics(), percentiles("delay")...)
-	for _, name := range []string{"timeouts", "responses", "errors", "records", "rebalances"} {
-		all = append(all, Metric{Name: name, Prefix: GroupPrefix, Counter: true})
-	}
-	all = append(all, Metric{Name: "working", Prefix: GroupPrefix}, Metric{Name: "connections", Prefix: GroupPrefix},
-		Metric{Name: "mismatches", Prefix: NodePrefix},
-		Metric{Name: "kernel.attempts", Prefix: SubnetPrefix, Counter: true}, Metric{Name: "kernel.established", Prefix: SubnetPrefix})
-	parts := []string{"connected", "waiting", "working", "refused", "failed", "dropped", "timeouts", "errors", "denied", "throttled"}
-	for i := range all {
-		all[i].HasShare = slices.Contains(parts, all[i].Name)
+	var all []Metric
+	for _, m := range table {
+		m.Name = string(m.Family)
+		if m.Unit != Duration {
+			all = append(all, m)
+			continue
+		}
+		all = append(all, m.percentile("p50", 50*onePercent), m.percentile("p90", 90*onePercent),
+			m.percentile("p99", 99*onePercent), m.percentile("max", million))
 	}
 	return all
 }

@@ -132,7 +132,8 @@ func (s *Scope) lookup(name string) (Condition, error) {
 			prefixed = append(prefixed, p+"."+m.Name)
 		}
 	}
-	if slices.ContainsFunc(s.Metrics, func(m Metric) bool { return m.Latency != "" && strings.HasSuffix("."+name, "."+m.Latency) }) {
+	lacksPercentile := func(m Metric) bool { return m.IsLatency() && strings.HasSuffix("."+name, "."+string(m.Family)) }
+	if slices.ContainsFunc(s.Metrics, lacksPercentile) {
 		return Condition{}, fmt.Errorf("%s needs a percentile or .max (example: %s.p99)", name, name)
 	}
 	if near := nearest(name, slices.Concat(plain, prefixed)); near != "" {

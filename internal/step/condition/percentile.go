@@ -22,8 +22,12 @@ var (
 	likePercentile  = regexp.MustCompile(`([^.]+)\.(p\d[\d.,]*)$`)
 )
 
-func percentileOf(latency, suffix string, perMillion int) Metric {
-	return Metric{Name: latency + suffix, Unit: Duration, Prefix: GroupPrefix, Latency: latency, Percent: perMillion / onePercent, PerMillion: perMillion}
+// percentile returns another percentile of the latency m.
+func (m *Metric) percentile(suffix string, perMillion int) Metric {
+	p := *m
+	p.Name = string(m.Family) + "." + suffix
+	p.Percent, p.PerMillion = perMillion/onePercent, perMillion
+	return p
 }
 
 // withPercentile returns a scope whose latencies also have the percentile that name ends with, if it ends with one.
@@ -32,10 +36,10 @@ func (s *Scope) withPercentile(name string) (*Scope, error) {
 	if len(match) == 0 || slices.ContainsFunc(s.Metrics, func(m Metric) bool { return m.Name == match[0] }) {
 		return s, nil
 	}
-	latency := match[1]
+	latency := Family(match[1])
 	suffix := match[2]
 	if !s.AnyPercentile {
-		if slices.ContainsFunc(s.Metrics, func(m Metric) bool { return m.Latency == latency }) {
+		if slices.ContainsFunc(s.Metrics, func(m Metric) bool { return m.IsLatency() && m.Is(latency) }) {
 			return nil, fmt.Errorf("%.100s is not recorded: use .p50, .p90, .p99 or .max", name)
 		}
 		return s, nil
@@ -48,7 +52,7 @@ func (s *Scope) withPercentile(name string) (*Scope, error) {
 	wider.Metrics = slices.Clone(s.Metrics)
 	for _, m := range s.Metrics {
 		if m.PerMillion == million { // each latency has one maximum
-			wider.Metrics = append(wider.Metrics, percentileOf(m.Latency, "."+suffix, int(math.Round(percent*onePercent))))
+			wider.Metrics = append(wider.Metrics, m.percentile(suffix, int(math.Round(percent*onePercent))))
 		}
 	}
 	return &wider, nil

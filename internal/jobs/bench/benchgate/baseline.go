@@ -57,7 +57,7 @@ func unfitReason(r *connbench.Result) string {
 
 // parseTolerances checks the key figures by default. The number of connections is not noisy, so only its own tolerance loosens it.
 func (b *baseline) parseTolerances(texts []string) error {
-	b.tolerances = map[string]float64{"connected": 0}
+	b.tolerances = map[string]float64{connectedFigure: 0}
 	general := float64(DefaultTolerance)
 	var errs []error
 	for _, text := range texts {
@@ -71,7 +71,9 @@ func (b *baseline) parseTolerances(texts []string) error {
 			b.tolerances[name], b.named = percent, append(b.named, name)
 		}
 	}
-	for _, name := range []string{"rate", "response.p50", "response.p99", "sasl.p50", "sasl.p99", "broker.cpu", "broker.rss"} {
+	for _, name := range []string{
+		"rate", "response.p50", "response.p99", "sasl.p50", "sasl.p99", "broker.cpu", string(condition.BrokerRSS),
+	} {
 		if _, own := b.tolerances[name]; !own {
 			b.tolerances[name] = general
 		}
@@ -110,7 +112,7 @@ func (b *baseline) gates(figure string) bool {
 // checksLastStep reports whether the connections at the end of r are compared with the baseline's. b may be nil.
 func (b *baseline) checksLastStep(r *connbench.Result) bool {
 	last := &r.Steps[len(r.Steps)-1]
-	return b != nil && b.gates("connected") && madeStep(b.result, last.Want) && connected(r) >= last.Connections
+	return b != nil && b.gates(connectedFigure) && madeStep(b.result, last.Want) && connected(r) >= last.Connections
 }
 
 func madeStep(r *connbench.Result, want int) bool {
@@ -181,8 +183,8 @@ func (b *baseline) checkMissedStep(r *connbench.Result, step int) []Check {
 		return nil
 	}
 	name, note := fmt.Sprintf("step %d was reached", step), "the baseline made this step; "+r.Verdict.Text
-	tooFew := !within(float64(connected(b.result)), float64(connected(r)), b.tolerances["connected"])
-	if b.gates("connected") && tooFew && shortageBehind(r, "connected", step) == "" {
+	tooFew := !within(float64(connected(b.result)), float64(connected(r)), b.tolerances[connectedFigure])
+	if b.gates(connectedFigure) && tooFew && shortageBehind(r, connectedFigure, step) == "" {
 		return []Check{{Kind: Regression, Name: name, Outcome: outcome.Failed, Observed: fmt.Sprintf("ended at %d", connected(r)), Note: note}}
 	}
 	return []Check{notMeasured(Regression, name, note)}

@@ -170,7 +170,7 @@ func (g *Gate) checkEnd(r *connbench.Result) []Check {
 	asked := slices.Max(r.Load.Steps)
 	name := fmt.Sprintf("the ramp reached %d connections", asked)
 	covered := g.baseline.checksLastStep(r) || slices.ContainsFunc(g.conditions, func(c condition.Condition) bool {
-		return c.Metric.Name == "limit" || c.Metric.Name == "connected"
+		return c.Metric.Name == "limit" || c.Metric.Is(condition.Connected)
 	})
 	switch reached := connected(r); {
 	case mayBeDown(r) && !stoppedShort(r):

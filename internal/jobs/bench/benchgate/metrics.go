@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	noLimit     = "none"
-	notRecorded = "the run does not record it (older releases did not); run the benchmark again"
+	connectedFigure = string(condition.Connected)
+	noLimit         = "none"
+	notRecorded     = "the run does not record it (older releases did not); run the benchmark again"
 )
 
 // metrics are the totals, and every other figure that a baseline compares.
@@ -47,9 +48,9 @@ func totals() []condition.Metric {
 // unsupported is why the benchmark never measures m, or "".
 func unsupported(m *condition.Metric) string {
 	switch {
-	case m.Name == "denied", m.Name == "throttled":
+	case m.Is(condition.Denied, condition.Throttled):
 		return "the benchmark does not count it; with --behaviour, any response with an error fails the run"
-	case strings.HasPrefix(m.Name, "kernel.") && m.Name != "kernel.overflows":
+	case m.Has(condition.FromKernel) && !m.Is(condition.KernelOverflows):
 		return "the benchmark does not read the eBPF counters (see brokerlab kernel show)"
 	}
 	return ""
@@ -60,28 +61,28 @@ func observe(r *connbench.Result, m *condition.Metric) condition.Observation {
 	if reason := unsupported(m); reason != "" {
 		return condition.Unavailable(reason)
 	}
-	if m.Latency == "request" {
+	if m.Is(condition.Request) {
 		return requestLatency(r, m.Percent)
 	}
-	if m.Latency != "" {
+	if m.IsLatency() {
 		return latency(r, m)
 	}
-	switch m.Name {
-	case "connected":
+	switch {
+	case m.Is(condition.Connected):
 		return condition.Exactly(float64(connected(r)), "clients")
-	case "limit":
+	case m.Name == "limit":
 		return limit(r)
-	case "rate":
+	case m.Name == "rate":
 		return rate(r)
-	case "broker.rss":
+	case m.Is(condition.BrokerRSS):
 		return resident(r)
-	case "kernel.overflows", "overflows":
+	case m.Is(condition.KernelOverflows), m.Name == "overflows":
 		return overflows(r)
 	}
 	if !hasMetric(totals(), m.Name) {
 		return highestStep(r, m)
 	}
-	return counter(r.Totals, m.Name)
+	return counter(r.Totals, m.Family)
 }
 
 // highestStep is the highest value of a figure of the steps.
@@ -140,21 +141,24 @@ func connected(r *connbench.Result) int {
 	return r.Verdict.Connections
 }
 
-func counter(t *connbench.Totals, name string) condition.Observation {
+func counter(t *connbench.Totals, name condition.Family) condition.Observation {
 	if t == nil {
 		return condition.Unavailable(notRecorded)
 	}
-	if name == "broker.connections" {
+	if name == condition.BrokerConnections {
 		if t.Listed == nil {
 			return condition.Unavailable("the target did not list its connections; Apache Kafka has no such request")
 		}
 		return condition.Exactly(float64(*t.Listed), "the broker's list")
 	}
-	n, ok := map[string]int{"waiting": t.Waiting, "attempts": t.Attempts, "refused": t.Refused, "dropped": t.Dropped, "failed": t.Failed}[name]
+	n, ok := map[condition.Family]int{
+		condition.Waiting: t.Waiting, condition.Attempts: t.Attempts, condition.Refused: t.Refused,
+		condition.Dropped: t.Dropped, condition.Failed: t.Failed,
+	}[name]
 	if !ok {
 		return condition.Unavailable("the benchmark does not measure it")
 	}
-	if name == "failed" {
+	if name == condition.Failed {
 		return condition.Exactly(float64(n), "clients with a TLS or SASL error; waiting and refused ones do not count")
 	}
 	return condition.Exactly(float64(n), "clients")
@@ -164,7 +168,9 @@ func latency(r *connbench.Result, m *condition.Metric) condition.Observation {
 	if r.Totals == nil {
 		return latencyOfSteps(r, m)
 	}
-	p := map[string]*connbench.Percentiles{"connect": r.Totals.Connect, "handshake": r.Totals.Handshake, "admission": r.Totals.Admission}[m.Latency]
+	p := map[condition.Family]*connbench.Percentiles{
+		condition.Connect: r.Totals.Connect, condition.Handshake: r.Totals.Handshake, condition.Admission: r.Totals.Admission,
+	}[m.Family]
 	if p == nil {
 		return condition.Unavailable("no samples")
 	}
@@ -185,7 +191,7 @@ func latencyOfSteps(r *connbench.Result, m *condition.Metric) condition.Observat
 	var seconds []float64
 	for i := range r.Steps {
 		s := &r.Steps[i]
-		l, recorded := map[string]*report.Latency{"connect": &s.Connect, "handshake": s.TLS}[m.Latency]
+		l, recorded := map[condition.Family]*report.Latency{condition.Connect: &s.Connect, condition.Handshake: s.TLS}[m.Family]
 		if !recorded || s.Failed > 0 {
 			return condition.Unavailable(notRecorded)
 		}

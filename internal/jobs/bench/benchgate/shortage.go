@@ -22,12 +22,13 @@ func isTimed(name string) bool {
 }
 
 // higherIsBetter reports whether a figure of a baseline is better when it is higher.
-func higherIsBetter(name string) bool { return name == "rate" || name == "connected" }
+func higherIsBetter(name string) bool { return name == "rate" || name == connectedFigure }
 
 // countsClients reports whether a metric or figure counts the clients with some outcome.
 func countsClients(name string) bool {
-	return slices.Contains(
-		[]string{"connected", "broker.connections", "attempts", "waiting", "unconnected", "refused"}, name)
+	return name == "unconnected" || slices.Contains([]condition.Family{
+		condition.Connected, condition.BrokerConnections, condition.Attempts, condition.Waiting, condition.Refused,
+	}, condition.Family(name))
 }
 
 // allSteps selects every step in [findStep].
@@ -47,7 +48,7 @@ func findStep(r *connbench.Result, want int, matches func(*connbench.Step) bool)
 // shortageBehind returns the shortage that can have distorted a metric or figure in a step of r, or "".
 func shortageBehind(r *connbench.Result, name string, want int) string {
 	atLimit := r.Verdict.Kind == connbench.EndLimit
-	isOverflow := name == "overflows" || name == "kernel.overflows"
+	isOverflow := name == "overflows" || name == string(condition.KernelOverflows)
 	isCPUTime := name == "broker.cpu" || name == "client.cpu"
 	switch {
 	case isTimed(name), name == "request.stalled", isOverflow && !atLimit:
@@ -86,14 +87,14 @@ func allowForShortage(r *connbench.Result, m *condition.Metric, o condition.Obse
 // until their admission.
 func isPacedByRate(r *connbench.Result, name string, want int) bool {
 	subject, _, _ := strings.Cut(name, ".")
-	isAfterAdmission := subject == "sasl" || subject == "request" || subject == "list"
+	isAfterAdmission := subject == "sasl" || subject == string(condition.Request) || subject == "list"
 	wasPaced := findStep(r, want, func(s *connbench.Step) bool { return s.PacedByRate }) != nil
 	return wasPaced && isTimed(name) && !isAfterAdmission
 }
 
 // isWaitAtLimit reports whether a percentile is the wait of clients that a limit never admitted.
 func isWaitAtLimit(r *connbench.Result, m *condition.Metric, o condition.Observation) bool {
-	includesWaitingClients := m.Latency != "" && m.Latency != "request"
+	includesWaitingClients := m.IsLatency() && !m.Is(condition.Request)
 	limitExplainsEnd := r.Verdict.Kind == connbench.EndLimit
 	return includesWaitingClients && limitExplainsEnd && math.IsInf(o.High, 1)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -162,19 +163,19 @@ func (e *Evidence) closeFinding(rule closeRule, c brokerConfig, harmed verdict.G
 		f.Worsens = harmsOfDrops()
 	}
 	if c.name == plan.IdleConfig { // it ends no connection on which a request is answered in time
-		f.Worsens = slices.DeleteFunc(f.Worsens, func(metric string) bool { return metric == "request" })
+		f.Worsens = slices.DeleteFunc(f.Worsens, func(m condition.Family) bool { return m == condition.Request })
 	}
 	areApps := !slices.ContainsFunc(harmed, func(g *verdict.Group) bool { return g.Spec.App == nil })
 	if c.name == plan.IdleConfig && areApps { // they connect again when they need to
-		f.Worsens = []string{"dropped", "attempts", "connections", "connected", "waiting"}
+		f.Worsens = append(condition.FamiliesWith(condition.WorseByReconnects), condition.Connections)
 	}
 	return f
 }
 
 // harmsOfDrops returns the metrics that the close of an established connection can make worse.
-func harmsOfDrops() []string {
-	return append(plan.AppMetrics(),
-		"dropped", "attempts", "connections", "connected", "waiting", "admission", "request", plan.RebalancesMetric)
+func harmsOfDrops() []condition.Family {
+	return slices.Concat(plan.AppMetrics(), condition.FamiliesWith(condition.WorseByReconnects),
+		[]condition.Family{condition.Connections, condition.Admission, condition.Request, condition.Rebalances})
 }
 
 // whyClosed says what a group does that a config does not allow, or returns "" if the file does not tell.

@@ -10,13 +10,14 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // namedReason is a close reason that stands for a config.
 type namedReason struct {
 	closeRule
 	kind    verdict.CauseKind
-	worsens []string // nil if it keeps clients out
+	worsens []condition.Family // nil if it keeps clients out
 }
 
 // namedReasons returns the close reasons that name a config. The one that names a quota is [addressRateReason].

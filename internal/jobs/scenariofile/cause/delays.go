@@ -33,13 +33,12 @@ func (e *Evidence) delayFindings(l *netlab.LinkStatus) []verdict.Finding {
 	}
 	for _, u := range e.Unmet {
 		c := u.Condition
-		if c == nil || c.Metric.Latency == "" {
+		if c == nil || !c.Metric.IsLatency() {
 			continue
 		}
-		family := plan.Family(c.Metric.Name)
 		harmed := users.Where(func(g *verdict.Group) bool {
 			least := l.RTT - l.Jitter
-			if family == "admission" {
+			if c.Metric.Is(condition.Admission) {
 				least *= time.Duration(e.setupRoundTrips(g.Spec))
 			}
 			exceedsBound := c.Check(condition.AtLeast(least.Seconds(), "")).Outcome == outcome.Failed
@@ -47,7 +46,7 @@ func (e *Evidence) delayFindings(l *netlab.LinkStatus) []verdict.Finding {
 		})
 		if len(harmed) > 0 {
 			f := describe("the bound on "+c.Metric.Name, harmed)
-			f.Worsens = []string{family}
+			f.Worsens = []condition.Family{c.Metric.Family}
 			found = append(found, f)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -63,7 +64,7 @@ func remainingAllows(e *Evidence) []verdict.Finding {
 			if !u.ExpectsDenials() {
 				return false
 			}
-			isAboutACLs := hasRevoked || u.Condition.Metric.Name == "denied"
+			isAboutACLs := hasRevoked || u.Condition.Metric.Is(condition.Denied)
 			return isAboutACLs && plan.Covers(u.Condition, g.Spec.Name)
 		})
 	})

@@ -20,8 +20,10 @@ import (
 // excessConnections names the group that has most of a count of connections that is too high.
 func excessConnections(e *Evidence) []verdict.Finding {
 	var found []verdict.Finding
-	for _, u := range e.tooHigh("connections", "broker.connections", "kernel.established", "kernel.served",
-		"kernel.served.max") {
+	for _, u := range e.tooHigh(condition.CountsConnections) {
+		if u.Condition.Metric.Is(condition.KernelTLS) { // it counts only some of the groups' connections
+			continue
+		}
 		counted := e.countedBy(u.Condition)
 		g, total := largest(counted, openConnections)
 		hasMost := g != nil && float64(2*g.Open) > *u.Result.Value // programs and vanished clients have some too
@@ -40,7 +42,7 @@ func excessConnections(e *Evidence) []verdict.Finding {
 // excessAttempts names the group that has made most of a count of attempts that is too high, with its backoff.
 func excessAttempts(e *Evidence) []verdict.Finding {
 	var found []verdict.Finding
-	for _, u := range e.tooHigh("attempts", "kernel.attempts") {
+	for _, u := range e.tooHigh(condition.CountsAttempts) {
 		counted := e.countedBy(u.Condition)
 		g, total := largest(counted, attempts)
 		if g == nil || float64(2*attempts(g)) <= *u.Result.Value {
@@ -68,11 +70,11 @@ func openConnections(g *verdict.Group) int { return g.Open }
 
 func attempts(g *verdict.Group) int { return g.Counts[fleet.CountAttempts] }
 
-// tooHigh returns the conditions on these metrics that have failed, and would hold for a lower value.
-func (e *Evidence) tooHigh(metrics ...string) []verdict.Unmet {
+// tooHigh returns the conditions on metrics with a trait that have failed, and would hold for a lower value.
+func (e *Evidence) tooHigh(trait condition.Traits) []verdict.Unmet {
 	return slices.DeleteFunc(slices.Clone(e.Unmet), func(u verdict.Unmet) bool {
 		hasFailed := u.Condition != nil && u.Result.Outcome == outcome.Failed && u.Result.Value != nil
-		if !hasFailed || !slices.Contains(metrics, u.Condition.Metric.Name) {
+		if !hasFailed || !u.Condition.Metric.Has(trait) {
 			return true
 		}
 		return u.Condition.Check(condition.Between(0, *u.Result.Value, "")).Outcome == outcome.Failed

@@ -7,6 +7,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -47,8 +48,8 @@ func (e *Evidence) waitedForRepair(g *verdict.Group) bool {
 			return false
 		}
 		m := u.Condition.Metric
-		waitedForResume := does.Resumes && m.Latency != ""
-		waitedForStart := does.Starts && plan.Family(m.Name) == "admission"
+		waitedForResume := does.Resumes && m.IsLatency()
+		waitedForStart := does.Starts && m.Is(condition.Admission)
 		return waitedForResume || waitedForStart
 	})
 }
@@ -82,7 +83,7 @@ func changedMembers(e *Evidence) []verdict.Finding {
 	}
 	f := newFinding(verdict.CauseClient, "group", harmed, s,
 		harmed.Title()+" rebalanced because members joined or left", stepSentence(s))
-	f.Worsens = []string{plan.RebalancesMetric, "delay"}
+	f.Worsens = []condition.Family{condition.Rebalances, condition.Delay}
 	f.IsWeak = true
 	return []verdict.Finding{f}
 }

@@ -28,7 +28,7 @@ func keptLogins(e *Evidence) []verdict.Finding {
 		f := newFinding(kind, by, verdict.Groups{g}, o.Step,
 			fmt.Sprintf("the open connections of group %s keep their login, although %s", g.Spec.Name, why),
 			remedy, denialSentence(g), stepSentence(o.Step))
-		f.IsWeak = countsTraffic(c) // an ACL may have been meant to stop that
+		f.IsWeak = c.Metric.Has(condition.CountsTraffic) // an ACL may have been meant to stop that
 		return f, isRevoked
 	})
 }
@@ -40,7 +40,7 @@ func validCredentials(e *Evidence) []verdict.Finding {
 		isAnonymous := g.Spec.User.Name == "" || e.Plan.Principal(e.State, g.Spec) == principal.Anonymous
 		hasCredential := !isAnonymous && g.Spec.Mechanism != "OAUTHBEARER" // a token is new for each login
 		canLogIn := hasCredential && len(e.Plan.Obstacles(e.Step, g.Spec, e.hasExpired)) == 0
-		if !canLogIn || countsTraffic(c) {
+		if !canLogIn || c.Metric.Has(condition.CountsTraffic) {
 			return verdict.Finding{}, false
 		}
 		replaced := e.Plan.Latest(e.Step, func(s *plan.Step) bool {
@@ -55,9 +55,9 @@ func validCredentials(e *Evidence) []verdict.Finding {
 		f := newFinding(verdict.CauseAllow, by, verdict.Groups{g}, replaced,
 			fmt.Sprintf("group %s can still log in as %s: %s", g.Spec.Name, g.Spec.User.Name, why),
 			stepSentence(replaced), certificateAdvice(replaced, g), denialSentence(g))
-		f.IsWeak, f.IsLasting = true, true                                       // so it comes before a restart that is over
-		reliesOnDenials := denialSentence(g) != "" && c.Metric.Name != "working" // which denials do lower
-		return f, c.Metric.Name == "failed" || replaced != nil || reliesOnDenials
+		f.IsWeak, f.IsLasting = true, true                                            // so it comes before a restart that is over
+		reliesOnDenials := denialSentence(g) != "" && !c.Metric.Is(condition.Working) // which denials do lower
+		return f, c.Metric.Is(condition.Failed) || replaced != nil || reliesOnDenials
 	})
 }
 
@@ -106,15 +106,10 @@ func expectsLostConnections(u verdict.Unmet) bool {
 	if c == nil || c.Metric.Prefix != condition.GroupPrefix || u.Result.Outcome != outcome.Failed {
 		return false
 	}
-	if slices.Contains([]string{"failed", "dropped", "waiting"}, c.Metric.Name) {
+	if c.Metric.Is(condition.Failed, condition.Dropped, condition.Waiting) {
 		return !c.HoldsAtZero() && u.Result.Value != nil && *u.Result.Value == 0
 	}
-	countsServed := slices.Contains([]string{"connected", "connections", "working"}, c.Metric.Name)
-	return (countsServed || countsTraffic(c)) && c.HoldsAtZero()
-}
-
-func countsTraffic(c *topology.Check) bool {
-	return c.Metric.Name == "records" || c.Metric.Name == "responses"
+	return c.Metric.Has(condition.CountsSuccesses) && c.HoldsAtZero()
 }
 
 // whySessionLasts says why a broker has not asked a group to log in again.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -45,10 +45,9 @@ func overflowedQueues(e *Evidence) []verdict.Finding {
 		}
 	}
 	slices.Sort(brokers)
-	hasFailed := func(metric string) bool {
+	hasFailed := func(metrics ...condition.Family) bool {
 		return slices.ContainsFunc(e.Unmet, func(u verdict.Unmet) bool {
-			c := u.Condition
-			return c != nil && (c.Metric.Name == metric || plan.Family(c.Metric.Name) == metric)
+			return u.Condition != nil && u.Condition.Metric.Is(metrics...)
 		})
 	}
 	backlogOf := func(g *verdict.Group) (brokerConfig, bool) {
@@ -56,7 +55,7 @@ func overflowedQueues(e *Evidence) []verdict.Finding {
 		if i < 0 || g.Counts[fleet.CountAttempts] == 0 {
 			return brokerConfig{}, false
 		}
-		hasWaited := hasFailed(plan.OverflowsMetric) || mayHaveRetransmitted(g)
+		hasWaited := hasFailed(condition.KernelOverflows) || mayHaveRetransmitted(g)
 		return e.configOf(brokers[i], g, "socket.listen.backlog.size"), hasWaited
 	}
 	return findingsBy(e.Groups, backlogOf, func(c brokerConfig, harmed verdict.Groups) verdict.Finding {
@@ -64,8 +63,10 @@ func overflowedQueues(e *Evidence) []verdict.Finding {
 			fmt.Sprintf("%s had to wait: an accept queue of %s overflowed, with %s", harmed.Title(), c.broker, c))
 		f.Kind = verdict.CauseQueue
 		f.Brokers = brokers
-		f.Worsens = []string{"connect", "admission", "connected", "waiting", "timeouts"}
-		f.IsWeak = !hasFailed(plan.OverflowsMetric) && !hasFailed("connect")
+		f.Worsens = []condition.Family{
+			condition.Connect, condition.Admission, condition.Connected, condition.Waiting, condition.Timeouts,
+		}
+		f.IsWeak = !hasFailed(condition.KernelOverflows, condition.Connect)
 		return f
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -32,9 +33,9 @@ func limitsWithRoom(e *Evidence) []verdict.Finding {
 			continue
 		}
 		// Any metric but refused can also expect a failed login or a timer.
-		metric := u.Condition.Metric.Name
-		cameNear := metric != "dropped" && slices.ContainsFunc(groups, hasTriedToConnect) && shareOf(nearest) >= 0.5
-		isAboutLimit := metric == "refused" || change != nil || cameNear
+		metric := u.Condition.Metric.Family
+		cameNear := metric != condition.Dropped && slices.ContainsFunc(groups, hasTriedToConnect) && shareOf(nearest) >= 0.5
+		isAboutLimit := metric == condition.Refused || change != nil || cameNear
 		why := whyNotKeptOut(nearest, groups)
 		if !isAboutLimit || why == "" {
 			continue

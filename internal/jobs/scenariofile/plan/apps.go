@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/realapp"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -19,19 +20,12 @@ import (
 // IsReal reports whether a group runs a real library.
 func IsReal(c *topology.Clients) bool { return c.App != nil && c.App.Real }
 
-// Family returns the name of a client metric without its percentile.
-func Family(metric string) string {
-	name, _, _ := strings.Cut(metric, ".")
-	return name
-}
-
 // AppMetrics are the families that follow from what an application sees, whether it is a model or a real library.
-func AppMetrics() []string {
-	return []string{"working", "delay", "responses", "errors", "denied", "records"}
+func AppMetrics() []condition.Family {
+	return []condition.Family{
+		condition.Working, condition.Delay, condition.Responses, condition.Errors, condition.Denied, condition.Records,
+	}
 }
-
-// NeedsApp reports whether only applications have a metric.
-func NeedsApp(metric string) bool { return metric == "working" || Family(metric) == "delay" }
 
 // ModelOf returns the model of a group's application, or nil if the group has none.
 func ModelOf(c *topology.Clients) *fleet.App {
@@ -83,8 +77,10 @@ func (p *checker) checkApps() error {
 		}
 	}
 	for _, check := range p.Checks() {
-		if name := Family(check.Metric.Name); NeedsApp(name) && !coversApp[check.Prefix] {
-			instead := map[string]string{"working": "connected", "delay": "request"}[name]
+		if name := check.Metric.Family; check.Metric.Has(condition.NeedsApp) && !coversApp[check.Prefix] {
+			instead := map[condition.Family]condition.Family{
+				condition.Working: condition.Connected, condition.Delay: condition.Request,
+			}[name]
 			problems = append(problems, fmt.Errorf("%s: %s is a metric of applications, and this condition covers no group with the key app: "+
 				"add app, or use %s", check.At, name, instead))
 		}
@@ -94,7 +90,8 @@ func (p *checker) checkApps() error {
 
 // doubtSparseRecords doubts a bound on delay.max after a fault, if it is below the time between two requests to one broker.
 func (p *checker) doubtSparseRecords(s *Step, check *topology.Check) {
-	if check.Metric.Name != "delay.max" || !check.HoldsAtZero() {
+	isLongestDelay := check.Metric.Is(condition.Delay) && check.Metric.Percent == 100
+	if !isLongestDelay || !check.HoldsAtZero() {
 		return
 	}
 	for _, c := range p.groups() {
@@ -172,7 +169,7 @@ func (p *Plan) hasAppBeside(c *topology.Clients) bool {
 	return slices.ContainsFunc(p.groups(), func(other *topology.Clients) bool {
 		isBeside := other.App != nil && other.Listener.Name == c.Listener.Name && slices.Contains(p.BrokersOf(other), c.Broker)
 		return isBeside && slices.ContainsFunc(p.Checks(), func(check *topology.Check) bool {
-			return check.Metric.Name == "working" && Covers(check, other.Name) && !check.HoldsAtZero()
+			return check.Metric.Is(condition.Working) && Covers(check, other.Name) && !check.HoldsAtZero()
 		})
 	})
 }

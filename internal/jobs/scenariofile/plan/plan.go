@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
 	"github.com/brokerlab/brokerlab/internal/step/action"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -291,9 +291,9 @@ func (p *Plan) Checks() []*topology.Check {
 	return all
 }
 
-// uses reports whether a condition is about a metric whose name has this prefix.
-func (p *Plan) uses(prefix string) bool {
-	return slices.ContainsFunc(p.Checks(), func(c *topology.Check) bool { return strings.HasPrefix(c.Metric.Name, prefix) })
+// uses reports whether a condition is about a metric.
+func (p *Plan) uses(metric condition.Family) bool {
+	return slices.ContainsFunc(p.Checks(), func(c *topology.Check) bool { return c.Metric.Is(metric) })
 }
 
 // Selected returns the brokers of a lab that a broker or kernel metric sums.

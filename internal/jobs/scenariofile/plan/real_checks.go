@@ -3,7 +3,6 @@ package plan
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/realapp"
@@ -13,7 +12,9 @@ import (
 )
 
 // realMetrics are the client metrics that a real library and the kernel report.
-func realMetrics() []string { return append(AppMetrics(), "connections", "attempts", RebalancesMetric) }
+func realMetrics() []condition.Family {
+	return append(AppMetrics(), condition.Connections, condition.Attempts, condition.Rebalances)
+}
 
 // checkReal refuses what real groups cannot do or report.
 func (p *checker) checkReal() error {
@@ -55,13 +56,17 @@ func (p *checker) checkRealKeys(c *topology.Clients) error {
 
 func checkRealMetric(check *topology.Check, groups []*topology.Clients) error {
 	m := &check.Metric
-	if m.Name != MismatchesMetric && (m.Prefix != condition.GroupPrefix || slices.Contains(realMetrics(), Family(m.Name))) {
+	if !m.Is(condition.Mismatches) && (m.Prefix != condition.GroupPrefix || m.Is(realMetrics()...)) {
 		return nil
 	}
 	for _, c := range groups {
-		if Covers(check, c.Name) || m.Name == MismatchesMetric {
+		if Covers(check, c.Name) || m.Is(condition.Mismatches) {
+			var reported []string
+			for _, family := range realMetrics() {
+				reported = append(reported, string(family))
+			}
 			return fmt.Errorf("%s: %s cannot be measured: group %s runs a real library, which reports only\n  %s",
-				check.At, m.Name, c.Name, strings.Join(realMetrics(), ", "))
+				check.At, m.Name, c.Name, strings.Join(reported, ", "))
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
 	"github.com/brokerlab/brokerlab/internal/step/action"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -64,7 +65,7 @@ func (p *Plan) addRunner() error {
 	}
 	r.Password = rand.Text()
 	verifiesKIP := p.Implemented != (kip.Implemented{})
-	readsBrokers := verifiesKIP || p.uses(MismatchesMetric)
+	readsBrokers := verifiesKIP || p.uses(condition.Mismatches)
 	changesBrokers := p.anyStep(p.administers) || len(p.SCRAMUsers()) > 0
 	r.Connected = readsBrokers || changesBrokers
 	r.brokers = map[string]*brokerAccess{}

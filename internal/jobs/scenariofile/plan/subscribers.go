@@ -9,12 +9,9 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/realapp"
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
-
-// RebalancesMetric counts the assignments that the members of consumer groups have received.
-const RebalancesMetric = string(fleet.CountRebalances)
 
 // Subscribes reports whether a group's applications join their consumer group.
 func Subscribes(c *topology.Clients) bool { return c.App != nil && c.App.Subscribe }
@@ -32,7 +29,7 @@ func (p *checker) checkSubscribers() error {
 	var problems []error
 	for _, check := range p.Checks() {
 		covered := func(c *topology.Clients) bool { return Subscribes(c) && Covers(check, c.Name) }
-		if check.Metric.Name == RebalancesMetric && !slices.ContainsFunc(p.groups(), covered) {
+		if check.Metric.Is(condition.Rebalances) && !slices.ContainsFunc(p.groups(), covered) {
 			problems = append(problems, fmt.Errorf("%s: rebalances counts the assignments of consumers that join their group, and this condition "+
 				"covers none: add subscribe: true", check.At))
 		}

@@ -19,8 +19,7 @@ func (p *Plan) withTrafficBounds(s *Step) *topology.Step {
 		if c.Op != condition.Equal || c.Value == 0 {
 			continue
 		}
-		counter := fleet.Counter(c.Metric.Name)
-		if counter == fleet.CountResponses || counter == fleet.CountRecords && !p.coversConsumers(c, s.After) {
+		if c.Metric.Is(condition.Responses) || c.Metric.Is(condition.Records) && !p.coversConsumers(c, s.After) {
 			c.Op = condition.GreaterOrEqual
 		}
 	}

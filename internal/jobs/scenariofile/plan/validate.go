@@ -75,21 +75,15 @@ func (p *checker) checkSteps() error {
 	return errors.Join(problems...)
 }
 
-// MismatchesMetric counts the connections on which the clients, the brokers' lists and the kernel do not agree.
-const MismatchesMetric = "mismatches"
-
-// OverflowsMetric counts the connections that found an accept queue full.
-const OverflowsMetric = "kernel.overflows"
-
 // checkListing refuses a metric that needs the brokers' lists of connections where these cannot be read or compared.
 func (p *checker) checkListing(c *topology.Check) error {
 	const noList = "%s: %s cannot be measured: %s is Apache Kafka, which does not list its connections%s"
 	brokers := Selected(p.File, c)
 	kafka := slices.IndexFunc(brokers, func(n *topology.Node) bool { return n.Kind == topology.Kafka })
 	switch {
-	case c.Metric.Name == "broker.connections" && kafka >= 0:
+	case c.Metric.Is(condition.BrokerConnections) && kafka >= 0:
 		return fmt.Errorf(noList, c.At, c.Metric.Name, brokers[kafka].Name, "; use kernel.served")
-	case c.Metric.Name != MismatchesMetric:
+	case !c.Metric.Is(condition.Mismatches):
 		return nil
 	case kafka >= 0 && !p.Implemented.Has(kip.Listing):
 		return fmt.Errorf(noList, c.At, c.Metric.Name, brokers[kafka].Name, "; if your build does, add --implements "+kip.Listing+"=KEY")
@@ -106,13 +100,13 @@ func (p *checker) checkListing(c *topology.Check) error {
 }
 
 // Unacknowledged reports whether a metric needs the responses that a group with acks 0 does not get.
-func Unacknowledged(c *topology.Clients, metric string) bool {
-	return c.Acks == "0" && slices.Contains([]string{"responses", "errors", "denied", "throttled", "records", "request"}, Family(metric))
+func Unacknowledged(c *topology.Clients, m *condition.Metric) bool {
+	return c.Acks == "0" && m.Has(condition.NeedsResponses)
 }
 
 func checkAcks(check *topology.Check, groups []*topology.Clients) error {
 	for _, c := range groups {
-		if Covers(check, c.Name) && Unacknowledged(c, check.Metric.Name) {
+		if Covers(check, c.Name) && Unacknowledged(c, &check.Metric) {
 			return fmt.Errorf("%s: %s cannot be measured: group %s has acks: 0 and gets no responses; check its dropped, "+
 				"or name another group, such as a consumer of its topic", check.At, check.Metric.Name, c.Name)
 		}

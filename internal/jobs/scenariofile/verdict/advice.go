@@ -119,7 +119,7 @@ func (l *Ledger) isDenied(g *Group) bool {
 
 // healthyCondition returns the keys of a step that waits until the group's clients are served.
 func (g *Group) healthyCondition(prefix string) string {
-	keys := "until: {" + prefix + g.healthMetric() + ": 100%}"
+	keys := "until: {" + prefix + string(g.healthMetric()) + ": 100%}"
 	if g.stalls() { // its clients are never served
 		keys = fmt.Sprintf(`until: {%sconnections: "> 0"}`, prefix)
 	}
@@ -154,7 +154,7 @@ func (g *Group) quotaCondition() string {
 // awaitRecovery returns the steps that wait until a group is served, and then fail on any harm but the throttling that
 // it has.
 func (g *Group) awaitRecovery(prefix string) string {
-	conditions := []string{g.healthMetric() + ": 100%"}
+	conditions := []string{string(g.healthMetric()) + ": 100%"}
 	if g.Spec.App != nil || g.Requests && g.Spec.Acks != "0" {
 		conditions = append(conditions, "errors: 0")
 	}

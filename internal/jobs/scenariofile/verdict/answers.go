@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -23,7 +24,7 @@ type answers struct {
 }
 
 // CountsErrors reports whether a condition is on errors or denied.
-func CountsErrors(c *topology.Check) bool { return slices.Contains(denials.boundedBy(), c.Metric.Name) }
+func CountsErrors(c *topology.Check) bool { return c.Metric.Is(denials.boundedBy()...) }
 
 // withoutResponse returns how many of the group's clients have had no response.
 func (g *Group) withoutResponse() int { return g.Health.Unanswered + g.Health.Unserved }
@@ -41,7 +42,7 @@ func (l *Ledger) judgeAnswers(passed []topology.Check) {
 	all := l.Groups()
 	for _, g := range all {
 		a := l.answers[g.Spec.Name]
-		a.isLockoutExpected = a.isLockoutExpected || all.anyExpects(passed, failures.expectedBy(), g)
+		a.isLockoutExpected = a.isLockoutExpected || all.anyExpects(passed, condition.ShowsFailures, g)
 		bound := slices.IndexFunc(passed, func(c topology.Check) bool {
 			return CountsErrors(&c) && g.isMeasuredBy(&c) && c.HoldsAtZero()
 		})

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
-	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/internal/step/health"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -118,8 +117,8 @@ func (g *Group) slotRaceNote() []string {
 
 // IsLateIn reports whether a condition is about the group's delay, and did not pass.
 func (g *Group) IsLateIn(c CheckResult) bool {
-	metric := strings.TrimPrefix(c.Metric, g.Spec.Name+".")
-	return g.Spec.App != nil && c.Outcome != outcome.Passed && plan.Family(metric) == "delay"
+	family, _, _ := strings.Cut(strings.TrimPrefix(c.Metric, g.Spec.Name+"."), ".")
+	return g.Spec.App != nil && c.Outcome != outcome.Passed && condition.Family(family) == condition.Delay
 }
 
 // SlowestRequests explains the conditions on delay that did not pass, for the groups that work again.

@@ -228,21 +228,21 @@ func (l *Ledger) RecoveryTimeout() (wait time.Duration) {
 
 // isMeasuredBy reports whether the condition covers the group, and the group reports the condition's metric.
 func (g *Group) isMeasuredBy(c *topology.Check) bool {
-	return plan.Covers(c, g.Spec.Name) && g.metricSource(c.Metric.Name) != ""
+	return plan.Covers(c, g.Spec.Name) && g.metricSource(&c.Metric) != ""
 }
 
 // describeHarm describes what is or may be wrong with the group now, or returns "". It leaves out errors and throttling
 // that one of the passed conditions has bounded.
 func (g *Group) describeHarm(passed []topology.Check) string {
-	isBounded := func(families ...string) bool {
+	isBounded := func(families ...condition.Family) bool {
 		return slices.ContainsFunc(passed, func(c topology.Check) bool {
 			isUpperBound := c.Check(condition.Exactly(math.MaxInt, "")).Outcome == outcome.Failed
-			return isUpperBound && slices.Contains(families, plan.Family(c.Metric.Name))
+			return isUpperBound && c.Metric.Is(families...)
 		})
 	}
 	isApp := g.Spec.App != nil
 	errorCount := g.Counts[fleet.CountErrors]
-	if isBounded("denied") {
+	if isBounded(condition.Denied) {
 		errorCount -= g.Counts[fleet.CountDenied]
 	}
 	getsResponses := g.Requests && g.Spec.Acks != "0"
@@ -253,9 +253,9 @@ func (g *Group) describeHarm(passed []topology.Check) string {
 		return "not all applications were working"
 	case !isApp && g.Connected-g.Unconfirmed < g.Spec.Count:
 		return "not all clients were connected"
-	case errorCount > 0 && !isBounded("errors"):
+	case errorCount > 0 && !isBounded(condition.Errors):
 		return "clients got errors"
-	case g.WasThrottled() && !isBounded("throttled", "request"):
+	case g.WasThrottled() && !isBounded(condition.Throttled, condition.Request):
 		return "clients were throttled"
 	case !isApp && getsResponses && g.Counts[fleet.CountResponses] < g.Spec.Count:
 		return "not all clients got a response"

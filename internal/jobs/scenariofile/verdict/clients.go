@@ -3,7 +3,6 @@ package verdict
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -48,30 +47,37 @@ func (all Groups) Figures() map[string]map[string]int {
 	figures := map[string]map[string]int{}
 	metrics := condition.ScenarioMetrics()
 	for _, g := range all {
-		own := map[string]int{"connected": g.Connected, "waiting": g.Waiting, "connections": g.Open, "working": g.Working}
+		gauges := map[condition.Family]int{
+			condition.Connected: g.Connected, condition.Waiting: g.Waiting,
+			condition.Connections: g.Open, condition.Working: g.Working,
+		}
+		own := map[string]int{}
 		for _, m := range metrics {
-			if m.Counter && m.Prefix == condition.GroupPrefix {
-				own[m.Name] = g.Counts[fleet.Counter(m.Name)]
+			switch {
+			case m.Prefix != condition.GroupPrefix, m.IsLatency(), g.metricSource(&m) == "":
+			case m.Counter:
+				own[m.Name] = g.Counts[fleet.Counter(m.Family)]
+			default:
+				own[m.Name] = gauges[m.Family]
 			}
 		}
-		maps.DeleteFunc(own, func(metric string, _ int) bool { return g.metricSource(metric) == "" })
 		figures[g.Spec.Name] = own
 	}
 	return figures
 }
 
 // metricSource returns what measures a metric for the group, or "" if nothing does.
-func (g *Group) metricSource(metric string) string {
+func (g *Group) metricSource(m *condition.Metric) string {
 	switch {
-	case metric == plan.RebalancesMetric && plan.Subscribes(g.Spec):
+	case m.Is(condition.Rebalances) && plan.Subscribes(g.Spec):
 		return "library"
-	case metric == plan.RebalancesMetric, g.Spec.App == nil && plan.NeedsApp(metric), plan.Unacknowledged(g.Spec, metric):
+	case m.Is(condition.Rebalances), g.Spec.App == nil && m.Has(condition.NeedsApp), plan.Unacknowledged(g.Spec, m):
 		return ""
 	case !g.isReal():
 		return "clients"
-	case metric == "connections" || metric == "attempts":
+	case m.Is(condition.Connections, condition.Attempts):
 		return "kernel"
-	case slices.Contains(plan.AppMetrics(), plan.Family(metric)):
+	case m.Is(plan.AppMetrics()...):
 		return "library"
 	}
 	return ""
@@ -81,15 +87,15 @@ func (g *Group) metricSource(metric string) string {
 func (all Groups) LastErrors() []string {
 	var lines []string
 	for _, g := range all {
-		well, word, state := g.Connected, "connected", fmt.Sprintf("%d connected, %d waiting; last error", g.Connected, g.Waiting)
+		well, state := g.Connected, fmt.Sprintf("%d connected, %d waiting", g.Connected, g.Waiting)
 		if g.Spec.App != nil {
-			well, word, state = g.Working, "working", fmt.Sprintf("%d of %d working; last error", g.Working, g.Spec.Count)
+			well, state = g.Working, fmt.Sprintf("%d of %d working", g.Working, g.Spec.Count)
 		}
-		if g.isWaiting() {
-			state = strings.TrimSuffix(state, "; last error")
+		if !g.isWaiting() {
+			state += "; last error"
 		}
 		if well == g.Spec.Count && g.Counts[fleet.CountErrors] == 0 {
-			state = "all " + word + "; recovered from"
+			state = fmt.Sprintf("all %s; recovered from", g.healthMetric())
 		}
 		if why := g.describeProblem(); why != "" {
 			lines = append(lines, fmt.Sprintf("%s: %s: %s", g.Spec.Name, state, report.Clean(why))+g.earlierErrorsNote())
@@ -112,10 +118,11 @@ func (g *Group) earlierErrorsNote() string {
 }
 
 // Latencies are the fleet's names of the metrics.
-func Latencies() map[string]fleet.Latency {
-	return map[string]fleet.Latency{
-		"connect": fleet.ConnectLatency, "handshake": fleet.TLSLatency, "admission": fleet.AdmissionLatency, "request": fleet.RequestLatency,
-		"delay": fleet.DelayLatency,
+func Latencies() map[condition.Family]fleet.Latency {
+	return map[condition.Family]fleet.Latency{
+		condition.Connect: fleet.ConnectLatency, condition.Handshake: fleet.TLSLatency,
+		condition.Admission: fleet.AdmissionLatency, condition.Request: fleet.RequestLatency,
+		condition.Delay: fleet.DelayLatency,
 	}
 }
 
@@ -153,25 +160,25 @@ func (all Groups) Absent() []string {
 func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	m, until := &c.Metric, kind == "until"
 	covered := slices.DeleteFunc(slices.Clone(all), func(g *Group) bool { return !plan.Covers(c, g.Spec.Name) })
-	measured := slices.DeleteFunc(slices.Clone(covered), func(g *Group) bool { return g.metricSource(m.Name) == "" })
-	t := measured.sum(m.Latency != "")
+	measured := slices.DeleteFunc(slices.Clone(covered), func(g *Group) bool { return g.metricSource(m) == "" })
+	t := measured.sum(m.IsLatency())
 	var o condition.Observation
 	switch {
-	case m.Latency != "":
-		o = percentile(t, m, measured.metricSources(m.Name))
+	case m.IsLatency():
+		o = percentile(t, m, measured.metricSources(m))
 	case m.Counter:
 		o = measured.count(m)
-	case m.Name == "connections":
-		o = condition.Exactly(float64(t.Open), measured.metricSources(m.Name))
-	case m.Name == "working":
-		o = condition.Between(float64(t.Working), float64(t.Working+t.Undecided), measured.metricSources(m.Name))
+	case m.Is(condition.Connections):
+		o = condition.Exactly(float64(t.Open), measured.metricSources(m))
+	case m.Is(condition.Working):
+		o = condition.Between(float64(t.Working), float64(t.Working+t.Undecided), measured.metricSources(m))
 	default:
-		o = measured.withIdleProducers(gauge(t, m.Name, until), m.Name)
+		o = measured.withIdleProducers(gauge(t, m, until), m)
 	}
 	if why := covered.cannotMeasure(m); why != "" {
 		return unmeasurable(kind, c, why, nil)
 	}
-	if models, why := covered.unmodelled(m.Name); why != "" {
+	if models, why := covered.unmodelled(m); why != "" {
 		return unmeasurable(kind, c, why, models)
 	}
 	if models, why := covered.unmodelledAttempts(c, &o); why != "" {
@@ -199,10 +206,10 @@ func unmeasurable(kind string, c *topology.Check, why string, models []string) C
 // cannotMeasure returns why one of the groups does not report a metric, or "".
 func (all Groups) cannotMeasure(m *condition.Metric) string {
 	for _, g := range all {
-		if g.isReal() && g.metricSource(m.Name) == "" && m.Name != plan.RebalancesMetric {
+		if g.isReal() && g.metricSource(m) == "" && !m.Is(condition.Rebalances) {
 			return fmt.Sprintf("the library of group %s does not report %s", g.Spec.Name, m.Name)
 		}
-		if g.Spec.App != nil && m.Name == string(fleet.CountThrottled) && m.Unit == condition.Share {
+		if g.Spec.App != nil && m.Is(condition.Throttled) && m.Unit == condition.Share {
 			return "applications count throttled requests, but not all requests: compare throttled with a number"
 		}
 	}
@@ -226,25 +233,25 @@ func (all Groups) sum(samples bool) *fleet.Tally {
 }
 
 // metricSources names what measures a metric for the groups.
-func (all Groups) metricSources(metric string) string {
+func (all Groups) metricSources(m *condition.Metric) string {
 	var names []string
 	for _, g := range all {
-		names = append(names, g.metricSource(metric))
+		names = append(names, g.metricSource(m))
 	}
 	slices.Sort(names)
 	return cmp.Or(strings.Join(slices.Compact(names), " and "), "clients")
 }
 
 // gauge reads connected or waiting.
-func gauge(t *fleet.Tally, name string, until bool) condition.Observation {
+func gauge(t *fleet.Tally, m *condition.Metric, until bool) condition.Observation {
 	low, high, note := t.Connected-t.Unconfirmed, t.Connected, "clients"
-	if name == "waiting" {
+	if m.Is(condition.Waiting) {
 		low, high = t.Waiting, t.Waiting+t.Unconfirmed
 	}
 	if t.Unconfirmed > 0 {
 		note = fmt.Sprintf("%d clients have had no response since their network path changed or a node was paused", t.Unconfirmed)
 	}
-	if name == "waiting" && until && t.NotDue > 0 { // between two arrivals nobody is waiting
+	if m.Is(condition.Waiting) && until && t.NotDue > 0 { // between two arrivals nobody is waiting
 		high, note = high+t.NotDue, fmt.Sprintf("%d clients are not due yet", t.NotDue)
 	}
 	return condition.Between(float64(low), float64(high), note)
@@ -253,7 +260,7 @@ func gauge(t *fleet.Tally, name string, until bool) condition.Observation {
 // percentile counts what has not finished with its wait so far, as a lower bound. Some connect, handshake or request is always under
 // way: it is left to the next step, unless it has already taken longer than all that finished.
 func percentile(t *fleet.Tally, m *condition.Metric, source string) condition.Observation {
-	name := Latencies()[m.Latency]
+	name := Latencies()[m.Family]
 	pending, finished := t.Pending[name], t.Finished[name]
 	if name != fleet.AdmissionLatency && len(finished) > 0 {
 		usual := slices.Max(finished)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -29,22 +28,17 @@ type evaluation struct {
 	total    *fleet.Tally // the sum of the groups' tallies
 }
 
-// counts reports whether the condition's metric is one of the counters.
-func (q *evaluation) counts(counters ...fleet.Counter) bool {
-	return slices.Contains(counters, fleet.Counter(q.Metric.Name))
-}
-
 // countsResponses reports whether the metric is errors, denied or throttled, each of which counts some of the
 // responses.
 func (q *evaluation) countsResponses() bool {
-	return q.counts(fleet.CountErrors, fleet.CountDenied, fleet.CountThrottled)
+	return q.Metric.Is(condition.Errors, condition.Denied, condition.Throttled)
 }
 
-func (q *evaluation) isDelay() bool { return q.Metric.Latency == "delay" }
+func (q *evaluation) isDelay() bool { return q.Metric.Is(condition.Delay) }
 
 // lacksResponses reports whether the metric needs responses, and a group that sends requests got none.
 func (q *evaluation) lacksResponses(g *Group) bool {
-	needsResponses := q.countsResponses() || q.Metric.Latency == "request" || q.isDelay()
+	needsResponses := q.countsResponses() || q.Metric.Is(condition.Request) || q.isDelay()
 	sends := g.Requests && g.running() > 0
 	return needsResponses && sends && g.Counts[fleet.CountResponses] == 0
 }
@@ -107,8 +101,8 @@ func noAttemptHasEnded(q *evaluation, g *Group) *condition.Gap {
 // Example: {connect: apps, for: 5s, assert: {refused: 0}} with rate: 100. Only the third broker refuses clients.
 func aBrokerIsUntried(q *evaluation, g *Group) *condition.Gap {
 	expectsNone := q.Value <= 1 // as in "= 0" and "< 1"
-	coversTheStep := q.Metric.Counter || q.Metric.Latency != ""
-	dependsOnBroker := coversTheStep || q.Metric.Name == "waiting" || expectsNone
+	coversTheStep := q.Metric.Counter || q.Metric.IsLatency()
+	dependsOnBroker := coversTheStep || q.Metric.Is(condition.Waiting) || expectsNone
 	if !dependsOnBroker {
 		return nil
 	}
@@ -131,7 +125,7 @@ func (all Groups) CheckNodes(kind string, c *topology.Check, o condition.Observa
 	if models, why := all.unmodelledAttempts(c, &o); why != "" {
 		return unmeasurable(kind, c, why, models)
 	}
-	if !o.Measured || c.Metric.Name == plan.MismatchesMetric {
+	if !o.Measured || c.Metric.Is(condition.Mismatches) {
 		return Judge(kind, c, o)
 	}
 	counted := all.Where(func(g *Group) bool { return g.isCountedBy(c) })
@@ -151,7 +145,7 @@ const noNewConnection = "no client of group %s has connected since the change: c
 //
 // Example: {password: {alice: new}, for: 5s, assert: {failed: 0}}. Open connections stay, so nobody has tried the old password.
 func credentialsAreUntried(q *evaluation, g *Group) *condition.Gap {
-	if !q.counts(fleet.CountFailed) || !g.predatesChange() {
+	if !q.Metric.Is(condition.Failed) || !g.predatesChange() {
 		return nil
 	}
 	return q.mayBeHigher(SettleTime, noNewConnection, g.Spec.Name)
@@ -163,7 +157,7 @@ func credentialsAreUntried(q *evaluation, g *Group) *condition.Gap {
 //
 // Example: after that password step, connected: 5 for a group with lifetime: 1m. In a minute all five may be locked out.
 func connectionsWillExpire(q *evaluation, g *Group) *condition.Gap {
-	if q.Metric.Name != "connected" || !g.awaitsLifetimeEnd() {
+	if !q.Metric.Is(condition.Connected) || !g.awaitsLifetimeEnd() {
 		return nil
 	}
 	low := q.observed.Low
@@ -181,7 +175,7 @@ func connectionsWillExpire(q *evaluation, g *Group) *condition.Gap {
 // Example: {cut: [dc, broker1], for: 5s, assert: {dropped: 0}} for a group with acks: 0. Its writes still succeed, into a buffer.
 func sendsWithoutAcks(q *evaluation, g *Group) *condition.Gap {
 	switch {
-	case g.Spec.Acks != "0" || !q.counts(fleet.CountDropped, fleet.CountTimeouts):
+	case g.Spec.Acks != "0" || !q.Metric.Is(condition.Dropped, condition.Timeouts):
 		return nil
 	case g.Counts[fleet.CountErrors] > 0:
 		return q.mayBeHigher(0, "group %s has acks: 0 and got errors before it could send records", g.Spec.Name)
@@ -199,7 +193,7 @@ func sendsWithoutAcks(q *evaluation, g *Group) *condition.Gap {
 // Example: throttled: 0 in the step after a quota. The broker has muted the clients, so there is no response to count.
 func isStillThrottled(q *evaluation, g *Group) *condition.Gap {
 	silent := q.lacksResponses(g)
-	matters := silent || q.Metric.Latency == "request" || q.counts(fleet.CountThrottled)
+	matters := silent || q.Metric.Is(condition.Request) || q.Metric.Is(condition.Throttled)
 	if g.Throttled == 0 || !matters {
 		return nil
 	}
@@ -217,8 +211,8 @@ func isStillThrottled(q *evaluation, g *Group) *condition.Gap {
 //
 // Example: {quota: {user: alice, producer_byte_rate: 1000}, until: {working: 5}}. The first records succeed, whatever the quota.
 func quotaIsUntried(q *evaluation, g *Group) *condition.Gap {
-	isWorking := q.Metric.Name == "working"
-	dependsOnQuota := isWorking || q.isDelay() || q.counts(fleet.CountThrottled) || q.Metric.Latency == "request"
+	isWorking := q.Metric.Is(condition.Working)
+	dependsOnQuota := isWorking || q.isDelay() || q.Metric.Is(condition.Throttled) || q.Metric.Is(condition.Request)
 	if !g.hasNewQuota || g.running() == 0 || !dependsOnQuota {
 		return nil
 	}
@@ -236,7 +230,7 @@ func quotaIsUntried(q *evaluation, g *Group) *condition.Gap {
 //
 // Example: working: 1 for a producer that needs a third more than its quota. Its oldest record is sometimes overdue, and sometimes not.
 func modelMayNotKeepUp(q *evaluation, g *Group) *condition.Gap {
-	if q.Metric.Name != "working" || g.Spec.App == nil {
+	if !q.Metric.Is(condition.Working) || g.Spec.App == nil {
 		return nil
 	}
 	gap := &condition.Gap{High: q.observed.High, Wait: SettleTime, Model: g.Spec.Name}
@@ -298,8 +292,8 @@ func aDelayMayBeUnseen(q *evaluation, g *Group) *condition.Gap {
 //
 // Example: errors: 0 across a short restart, for Java consumers. A commit that falls into it fails, and one that does not succeeds.
 func libraryMayHaveMoreErrors(q *evaluation, g *Group) *condition.Gap {
-	isDenied := q.counts(fleet.CountDenied) && g.Counts[fleet.CountDenied] > 0
-	matters := q.counts(fleet.CountErrors) || isDenied
+	isDenied := q.Metric.Is(condition.Denied) && g.Counts[fleet.CountDenied] > 0
+	matters := q.Metric.Is(condition.Errors) || isDenied
 	if !matters || g.Health.UnsureErrors == "" {
 		return nil
 	}
@@ -314,7 +308,7 @@ func libraryMayHaveMoreErrors(q *evaluation, g *Group) *condition.Gap {
 //
 // Example: {disconnect: a, for: 1s, assert: {b.rebalances: 0}}. The members of b send a heartbeat every 3 s.
 func membersLackHeartbeats(q *evaluation, g *Group) *condition.Gap {
-	if !q.counts(fleet.CountRebalances) || g.Health.Unheard == 0 {
+	if !q.Metric.Is(condition.Rebalances) || g.Health.Unheard == 0 {
 		return nil
 	}
 	return q.mayBeHigher(g.Round+SettleTime, "%d members of group %s have had no heartbeat in this step, or are rebalancing", g.Health.Unheard, g.Spec.Name)
@@ -327,7 +321,7 @@ func membersLackHeartbeats(q *evaluation, g *Group) *condition.Gap {
 // Example: {stop: [lb1, lb2], for: 5s, assert: {errors: 0}}. Responses pass through lb2 while lb1 shuts down, and over a
 // slow link they arrive even after both have ended.
 func responsesPredateTheChange(q *evaluation, g *Group) *condition.Gap {
-	needsResponses := q.countsResponses() || q.Metric.Latency == "request"
+	needsResponses := q.countsResponses() || q.Metric.Is(condition.Request)
 	sends := g.Requests || !g.Health.LastAnswered.IsZero() // a group without Requests may still push its configs
 	hasNewResponse := !g.Health.LastAnswered.Before(g.lastChange)
 	if !needsResponses || !sends || g.running() == 0 || hasNewResponse {
@@ -368,7 +362,7 @@ func neverConnected(q *evaluation) *condition.Gap {
 //
 // Example: working: 0 right after a cut, for producers that send every 10 s and have not tried yet.
 func applicationsAreUndecided(q *evaluation) *condition.Gap {
-	if q.Metric.Name != "working" || q.total.Undecided == 0 {
+	if !q.Metric.Is(condition.Working) || q.total.Undecided == 0 {
 		return nil
 	}
 	why := fmt.Sprintf("%d applications have not heard from every leader in this step yet", q.total.Undecided)
@@ -387,7 +381,7 @@ func applicationsAreUndecided(q *evaluation) *condition.Gap {
 //
 // Example: until: {admission.p99: < 1s} for 1,000 clients with rate: 10. The first client alone would meet it.
 func clientsAreNotDue(q *evaluation) *condition.Gap {
-	isOfSamples := q.Metric.Latency != "" || q.Metric.Counter && q.isShare()
+	isOfSamples := q.Metric.IsLatency() || q.Metric.Counter && q.isShare()
 	if !q.isUntil || !isOfSamples || q.total.NotDue == 0 {
 		return nil
 	}
@@ -427,7 +421,7 @@ func gotNoResponse(q *evaluation) *condition.Gap {
 // Example: {for: 1s, assert: {guests.records: 0}} for a producer with every: 20s. It holds even if they may write.
 func noRequestWasDue(q *evaluation) *condition.Gap {
 	isRunning := slices.ContainsFunc(q.groups, func(g *Group) bool { return g.running() > 0 })
-	if !q.counts(fleet.CountRecords, fleet.CountResponses) || !q.observed.Empty || !isRunning {
+	if !q.Metric.Has(condition.CountsTraffic) || !q.observed.Empty || !isRunning {
 		return nil
 	}
 	return q.mayBeHigher(SettleTime, "no request was due: give the clients a behaviour whose every fits into the step's for")

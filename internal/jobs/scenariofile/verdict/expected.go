@@ -59,15 +59,15 @@ func (all Groups) expectsHarm(c *topology.Check, g *Group) bool {
 		}
 	}
 	var low, high float64 // the values that the metric can have if g is served
-	switch c.Metric.Name {
-	case "waiting", "refused", "failed", "errors", "denied", "throttled":
+	switch c.Metric.Family {
+	case condition.Waiting, condition.Refused, condition.Failed, condition.Errors, condition.Denied, condition.Throttled:
 		if others > 0 {
 			high = math.Inf(1)
 		}
-	case "records", "responses":
+	case condition.Records, condition.Responses:
 		low = float64(all.leastIfServed(&c.Metric, g))
 		high = math.Inf(1)
-	case "connected", "working":
+	case condition.Connected, condition.Working:
 		low = float64(g.Spec.Count)
 		high = low + others
 		if c.Metric.Unit == condition.Share {
@@ -85,8 +85,7 @@ func (all Groups) expectsHarm(c *topology.Check, g *Group) bool {
 //
 // Example: until: {connected: 3} for six clients with rate: 2. It says nothing about the other three.
 func (g *Group) reachesWhileStarting(c *topology.Check) bool {
-	countsServed := c.Metric.Name == "connected" || c.Metric.Name == "working"
-	return countsServed && g.progress.isStarting && !c.HoldsAtZero()
+	return c.Metric.Has(condition.CountsServed) && g.progress.isStarting && !c.HoldsAtZero()
 }
 
 // endsStepByTraffic reports whether the step waits for a number of records or responses that the group adds to.
@@ -94,20 +93,19 @@ func (g *Group) reachesWhileStarting(c *topology.Check) bool {
 // Example: until: {records: 100}. A served group would have ended the step sooner, at the same count.
 func (g *Group) endsStepByTraffic() bool {
 	return slices.ContainsFunc(g.until, func(c topology.Check) bool {
-		countsTraffic := c.Metric.Name == "records" || c.Metric.Name == "responses"
-		return countsTraffic && g.isMeasuredBy(&c) && !c.HoldsAtZero()
+		return c.Metric.Has(condition.CountsTraffic) && g.isMeasuredBy(&c) && !c.HoldsAtZero()
 	})
 }
 
 // dueRequests returns how many requests of the group have been due in the step.
 func (g *Group) dueRequests() int {
-	due, _ := g.counterTotal(&condition.Metric{Name: string(fleet.CountResponses)})
+	due, _ := g.counterTotal(&condition.Metric{Family: condition.Responses})
 	return max(due, g.dueOperations())
 }
 
 // leastIfServed returns how many records or responses a group would have had at least in the step, without harm.
 func (all Groups) leastIfServed(m *condition.Metric, g *Group) int {
-	readsRecords := m.Name == string(fleet.CountRecords) && g.behaves(fleet.Consume)
+	readsRecords := m.Is(condition.Records) && g.behaves(fleet.Consume)
 	if !readsRecords {
 		oneIfDue := min(g.dueRequests(), 1)
 		if g.endsStepByTraffic() {
@@ -121,16 +119,16 @@ func (all Groups) leastIfServed(m *condition.Metric, g *Group) int {
 	return 0
 }
 
-// anyExpects reports whether a condition on one of some metrics expects harm to a running group.
-func (all Groups) anyExpects(passed []topology.Check, metrics []string, g *Group) bool {
+// anyExpects reports whether a condition on a metric with a trait expects harm to a running group.
+func (all Groups) anyExpects(passed []topology.Check, trait condition.Traits, g *Group) bool {
 	return !g.stopped && slices.ContainsFunc(passed, func(c topology.Check) bool {
-		return slices.Contains(metrics, c.Metric.Name) && g.isMeasuredBy(&c) && all.expectsHarm(&c, g)
+		return c.Metric.Has(trait) && g.isMeasuredBy(&c) && all.expectsHarm(&c, g)
 	})
 }
 
 // countsDrops reports whether a passed condition has counted dropped connections, and covers the group, which has some.
 func (g *Group) countsDrops(c *topology.Check, passed *CheckResult) bool {
-	isOnDrops := c.Metric.Name == string(fleet.CountDropped) && g.isMeasuredBy(c)
+	isOnDrops := c.Metric.Is(condition.Dropped) && g.isMeasuredBy(c)
 	hasCounted := passed.Value != nil && *passed.Value > 0
 	return isOnDrops && hasCounted && g.Counts[fleet.CountDropped] > 0
 }

@@ -20,7 +20,7 @@ type Finding struct {
 	// Brokers are the only ones whose metrics it explains. It is empty for all that its groups depend on.
 	Brokers []string
 	// Worsens has the only families of client metrics that it explains. If it is nil, its kind decides.
-	Worsens []string
+	Worsens []condition.Family
 	// Condition, unless nil, is the only condition that it explains.
 	Condition *topology.Check
 	// MayEvict is set for a limit that may have closed established connections.
@@ -61,7 +61,7 @@ func (f *Finding) mayFollowFromRetries(found []Finding) bool {
 // countsRetriesOfOthers reports whether the finding says whose attempts are too many, and another one says what other
 // than an outage makes those clients retry.
 func (f *Finding) countsRetriesOfOthers(found []Finding) bool {
-	if f.Condition == nil || !countsAttempts(f.Condition.Metric.Name) {
+	if f.Condition == nil || !f.Condition.Metric.Has(condition.CountsAttempts) {
 		return false
 	}
 	return slices.ContainsFunc(found, func(other Finding) bool {
@@ -100,7 +100,7 @@ func (u Unmet) ExpectsDenials() bool {
 	if u.Condition == nil || u.Result.Outcome != outcome.Failed {
 		return false
 	}
-	return slices.Contains(denials.expectedBy(), u.Condition.Metric.Name) && !needsLessHarm(u.Condition, u.Result)
+	return u.Condition.Metric.Has(condition.ShowsDenials) && !needsLessHarm(u.Condition, u.Result)
 }
 
 // ExpectsLockout reports whether a condition has failed, and could have held if fewer connections had been admitted.
@@ -109,8 +109,7 @@ func (u Unmet) ExpectsLockout() bool {
 	if c == nil || c.Metric.Prefix != condition.GroupPrefix || u.Result.Outcome != outcome.Failed {
 		return false
 	}
-	showsLockout := []string{"connected", "waiting", "working", "refused", "timeouts", "dropped"}
-	return slices.Contains(showsLockout, c.Metric.Name) && !needsLessHarm(c, u.Result)
+	return c.Metric.Has(condition.ShowsLockout) && !needsLessHarm(c, u.Result)
 }
 
 // Failure is a step that did not pass.
@@ -160,7 +159,7 @@ func (f *Failure) explains(finding *Finding, u Unmet) bool {
 	case finding.Kind == CauseAllow:
 		return u.ExpectsDenials() && f.Groups.coveredBy(c).lackDenials(finding, c)
 	case isOutage && isGaugeTooHigh:
-		return c.Metric.Name == "waiting" // an outage does not add connections
+		return c.Metric.Is(condition.Waiting) // an outage does not add connections
 	case c == nil, c.Metric.Prefix == condition.ProgramPrefix:
 		return len(finding.Groups) == 0 || finding.affectsAllClients()
 	case c.Metric.Prefix == condition.GroupPrefix:
@@ -172,7 +171,7 @@ func (f *Failure) explains(finding *Finding, u Unmet) bool {
 // lackDenials reports whether an ALLOW can be why a condition on the groups failed. If it has counted some denials, the
 // allowed clients may be bystanders.
 func (all Groups) lackDenials(allow *Finding, c *topology.Check) bool {
-	hasCounted := slices.Contains(denials.boundedBy(), c.Metric.Name) && all.sum(false).Counts[fleet.CountDenied] > 0
+	hasCounted := CountsErrors(c) && all.sum(false).Counts[fleet.CountDenied] > 0
 	return !hasCounted && slices.ContainsFunc(all, allow.isAbout)
 }
 
@@ -184,8 +183,8 @@ func (f *Failure) explainsNodeMetric(finding *Finding, u Unmet) bool {
 		return true
 	}
 	keepsConnections := finding.Kind == CauseACL || finding.Kind == CauseQuota ||
-		finding.Worsens != nil && !slices.Contains(finding.Worsens, "connected")
-	countsClients := c.Metric.Unit != condition.Bytes && c.Metric.Name != "mismatches"
+		finding.Worsens != nil && !slices.Contains(finding.Worsens, condition.Connected)
+	countsClients := c.Metric.Unit != condition.Bytes && !c.Metric.Is(condition.Mismatches)
 	if keepsConnections || !countsClients || !needsLessHarm(c, u.Result) {
 		return false
 	}
@@ -209,18 +208,18 @@ func (all Groups) explainsClientMetric(cause *Finding, c *topology.Check, result
 	if len(harmed) == 0 {
 		return false
 	}
-	raisedBy := map[string][]CauseKind{
-		"denied": {CauseACL}, "throttled": {CauseQuota}, "failed": {CauseCertificate, CauseLogin},
-	}[c.Metric.Name]
+	raisedBy := map[condition.Family][]CauseKind{
+		condition.Denied: {CauseACL}, condition.Throttled: {CauseQuota}, condition.Failed: {CauseCertificate, CauseLogin},
+	}[c.Metric.Family]
 	if raisedBy != nil && needsLessHarm(c, result) && result.Outcome == outcome.Failed {
 		return slices.Contains(raisedBy, cause.Kind)
 	}
 	failsLogins := cause.Kind == CauseLogin || cause.Kind == CauseCertificate
-	hasTooManyDrops := c.Metric.Name == "dropped" && needsLessHarm(c, result)
+	hasTooManyDrops := c.Metric.Is(condition.Dropped) && needsLessHarm(c, result)
 	hasApps := slices.ContainsFunc(harmed, func(g *Group) bool { return g.Spec.App != nil })
-	hasTooManyErrorCodes := c.Metric.Name == "errors" && !hasApps && result.Outcome == outcome.Failed && needsLessHarm(c, result)
+	hasTooManyErrorCodes := c.Metric.Is(condition.Errors) && !hasApps && result.Outcome == outcome.Failed && needsLessHarm(c, result)
 	limitsConnections := slices.Contains([]CauseKind{CauseLimit, CauseRate, CauseQueue}, cause.Kind)
-	var metrics []string
+	var metrics []condition.Family
 	switch {
 	case hasTooManyErrorCodes && (limitsConnections || failsLogins): // a client that is kept out gets no response
 		return false
@@ -231,36 +230,36 @@ func (all Groups) explainsClientMetric(cause *Finding, c *topology.Check, result
 	case cause.Kind == CauseACL:
 		metrics = harmed.MetricsOfFailedRequests()
 	case cause.Kind == CauseQuota:
-		metrics = []string{"throttled", "errors", "working", "records", "delay", "responses", "request", "timeouts"}
+		metrics = condition.FamiliesWith(condition.WorseByQuota)
 		if !harmed[0].restarted {
-			metrics = append(metrics, "dropped")
+			metrics = append(metrics, condition.Dropped)
 		}
 		if slices.ContainsFunc(harmed, (*Group).mayHaveTimedOut) {
-			metrics = append(metrics, "dropped", "attempts", "connected", "waiting")
+			metrics = append(metrics, condition.FamiliesWith(condition.WorseByReconnects)...)
 		}
 	case cause.Kind == CauseRate:
-		return c.Metric.Name != "dropped"
+		return !c.Metric.Is(condition.Dropped)
 	case failsLogins && hasTooManyDrops:
 		return slices.ContainsFunc(harmed, func(g *Group) bool { return g.Counts[fleet.CountDropped] > 0 })
 	default: // the others keep connections out, which changes every metric
 		return true
 	}
-	return slices.Contains(metrics, plan.Family(c.Metric.Name)) && needsLessHarm(c, result)
+	return c.Metric.Is(metrics...) && needsLessHarm(c, result)
 }
 
 func (c *Cause) isAbout(g *Group) bool { return slices.Contains(c.Groups, g.Spec.Name) }
 
 // MetricsOfFailedRequests returns the metrics that get worse if brokers fail the groups' requests.
-func (all Groups) MetricsOfFailedRequests() []string {
-	var metrics []string
+func (all Groups) MetricsOfFailedRequests() []condition.Family {
+	var worse condition.Traits
 	for _, g := range all {
 		if g.Spec.Acks == "0" { // the broker closes them
-			metrics = append(metrics, "dropped", "connected", "waiting", "attempts")
+			worse |= condition.WorseByReconnects
 		} else {
-			metrics = append(metrics, "denied", "errors", "working", "records", "delay", "rebalances")
+			worse |= condition.WorseByErrors
 		}
 	}
-	return metrics
+	return condition.FamiliesWith(worse)
 }
 
 // mayHaveTimedOut reports whether clients may have closed a connection at a timeout. A library reports only that it has
@@ -291,9 +290,8 @@ func MayHoldByHarm(c *topology.Check, passed *CheckResult) bool {
 // withLessHarm returns the values that the metric could have had if more requests had succeeded.
 func withLessHarm(c *topology.Check, observed float64) condition.Observation {
 	countsNodeConnections := c.Metric.Prefix != condition.GroupPrefix && !c.Metric.Counter
-	countsSuccesses := slices.Contains([]string{"connected", "connections", "working", "records", "responses"}, c.Metric.Name)
 	switch {
-	case !countsNodeConnections && !countsSuccesses:
+	case !countsNodeConnections && !c.Metric.Has(condition.CountsSuccesses):
 		return condition.Between(0, observed, "")
 	case c.Metric.Unit == condition.Share:
 		return condition.Between(observed, condition.Whole, "")

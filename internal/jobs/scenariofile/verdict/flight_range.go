@@ -1,7 +1,6 @@
 package verdict
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
@@ -108,42 +107,40 @@ func (q *evaluation) wideningBy(g *Group, isFalse bool) widening {
 		opening = f.queued + min(f.connecting, g.pendingAttempts())
 	}
 
-	switch cmp.Or(q.Metric.Latency, q.Metric.Name) {
-	case "connected", "waiting":
+	switch m := &q.Metric; {
+	case m.Is(condition.Connected, condition.Waiting):
 		return q.wideningOfGauge(g, f, opening)
-	case "working":
+	case m.Is(condition.Working):
 		return upBy(f.connecting, 1)
-	case "connections", "broker.connections", "kernel.established", "kernel.tls", "kernel.served":
+	case m.Is(condition.KernelServedMax, condition.KernelOverflows, condition.Refused, condition.Failed):
+		return upBy(opening, perClient)
+	case m.Has(condition.CountsConnections):
 		w := upBy(opening, perClient)
 		w.less = float64(opening-f.queued) * perClient // a connection counts before its login has failed
 		return w
-	case "attempts", "kernel.attempts":
+	case m.Has(condition.CountsAttempts):
 		if hasBegunToCount && g.Spec.App == nil { // the attempts that are under way have been counted
 			opening = max(opening-g.Opening, f.queued)
 		}
 		return upBy(opening, perClient)
-	case "kernel.served.max", "kernel.overflows", "refused", "failed":
-		return upBy(opening, perClient)
-	case "dropped", "timeouts":
+	case m.Is(condition.Dropped, condition.Timeouts):
 		if g.Round > SettleTime { // a first request can cause those, but so can a long wait for it
 			return upBy(min(opening, f.arriving()), perClient)
 		}
 		return upBy(min(opening+f.unanswered, f.total()), perClient)
-	case "connect", "handshake", "admission":
+	case m.Is(condition.Connect, condition.Handshake, condition.Admission):
 		return upBy(opening, math.Inf(1))
-	case "request", "delay":
+	case m.Is(condition.Request, condition.Delay):
 		return upBy(g.awaitingResponse(f), math.Inf(1))
-	case "errors", "denied":
+	case m.Is(condition.Errors, condition.Denied):
 		if isFalse {
 			return upBy(g.awaitingResponse(f), math.Inf(1))
 		}
 		return upBy(g.awaitingResponse(f)+f.later, math.Inf(1))
-	case "throttled":
+	case m.Is(condition.Throttled):
 		return upBy(g.awaitingResponse(f), 1)
-	case "responses", "records":
-		if !hasBegunToCount { // otherwise it measures the step's length
-			return q.wideningOfTraffic(g, f)
-		}
+	case m.Has(condition.CountsTraffic) && !hasBegunToCount: // otherwise it measures the step's length
+		return q.wideningOfTraffic(g, f)
 	}
 	return widening{}
 }
@@ -152,9 +149,9 @@ func (q *evaluation) wideningBy(g *Group, isFalse bool) widening {
 func (q *evaluation) wideningOfGauge(g *Group, f flight, opening int) widening {
 	admitted := min(opening-f.queued, g.Waiting)
 	switch {
-	case q.Metric.Name == "waiting" && g.stalls():
+	case q.Metric.Is(condition.Waiting) && g.stalls():
 		return upBy(f.queued, 1)
-	case q.Metric.Name == "waiting":
+	case q.Metric.Is(condition.Waiting):
 		return widening{clients: admitted + f.queued, less: float64(admitted), extra: float64(f.queued)}
 	case g.stalls():
 		return widening{}
@@ -166,7 +163,7 @@ func (q *evaluation) wideningOfGauge(g *Group, f flight, opening int) widening {
 func (q *evaluation) wideningOfTraffic(g *Group, f flight) widening {
 	clients := g.awaitingResponse(f)
 	switch {
-	case !q.counts(fleet.CountRecords), g.behaves(fleet.Produce):
+	case !q.Metric.Is(condition.Records), g.behaves(fleet.Produce):
 		return upBy(clients, 1)
 	case !g.behaves(fleet.Consume):
 		return widening{}
@@ -207,7 +204,7 @@ func (g *Group) isCountedBy(c *topology.Check) bool {
 	if c.Metric.Prefix == condition.SubnetPrefix {
 		return slices.ContainsFunc(c.Subnets, func(subnet string) bool { return plan.IsFrom(g.Spec, subnet) })
 	}
-	if c.Metric.Name == "kernel.tls" && !fleet.Protocol(g.Spec.Protocol).TLS() {
+	if c.Metric.Is(condition.KernelTLS) && !fleet.Protocol(g.Spec.Protocol).TLS() {
 		return false
 	}
 	return c.Prefix == "" || slices.Contains(g.brokers, c.Prefix)

@@ -152,7 +152,7 @@ func (g *Group) dueOperations() int {
 // counterTotal returns the total that a counter is a part of, and the noun for what that total counts, such as
 // "attempt".
 func (g *Group) counterTotal(m *condition.Metric) (n int, unit string) {
-	name := fleet.Counter(m.Name)
+	name := fleet.Counter(m.Family)
 	isErrorShare := m.Unit == condition.Share && (name == fleet.CountErrors || name == fleet.CountDenied)
 	if isErrorShare && g.Spec.App != nil { // a library can report several errors for one record or commit
 		return max(g.dueOperations(), g.Counts[name]), "due request"
@@ -191,7 +191,7 @@ func (g *Group) counterTotal(m *condition.Metric) (n int, unit string) {
 
 // count returns the sum of a counter over the groups, with a note such as "3 of 10 attempts".
 func (all Groups) count(m *condition.Metric) condition.Observation {
-	name := fleet.Counter(m.Name)
+	name := fleet.Counter(m.Family)
 	var value, denominator, pending int
 	unit := "client"
 	for _, g := range all {
@@ -210,7 +210,7 @@ func (all Groups) count(m *condition.Metric) condition.Observation {
 	if pending > 0 && (unit == "attempt" || name == fleet.CountTimeouts) {
 		note += fmt.Sprintf(", %d pending", pending)
 	}
-	if source := all.metricSources(string(name)); source != "clients" {
+	if source := all.metricSources(m); source != "clients" {
 		note = source + ": " + note
 	}
 	o := condition.Exactly(float64(value), note)

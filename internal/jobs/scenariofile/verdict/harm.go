@@ -32,26 +32,22 @@ const (
 	harmKinds
 )
 
-// expectedBy returns the metrics with which a condition can expect the harm.
-func (k harmKind) expectedBy() []string {
-	return [harmKinds][]string{
-		denials:  {"denied", "errors", "working", "records"},
-		failures: {"denied", "errors", "working", "records", "responses", "connected", "waiting", "refused", "failed"},
-		backlogs: {"throttled", "working", "records", "responses"},
-	}[k]
-}
-
-// expectedFor is like expectedBy, but leaves out the metrics that say nothing about this group's harm.
-func (k harmKind) expectedFor(c *topology.Clients) []string {
-	if k == failures && failsOnlyByRefusal(c) {
-		return denials.expectedBy()
+// expectedBy returns the trait of the metrics with which a condition can expect the harm to a group.
+func (k harmKind) expectedBy(c *topology.Clients) condition.Traits {
+	switch {
+	case k == backlogs:
+		return condition.ShowsBacklog
+	case k == denials, failsOnlyByRefusal(c):
+		return condition.ShowsDenials
 	}
-	return k.expectedBy()
+	return condition.ShowsFailures
 }
 
 // boundedBy returns the metrics that count the harm.
-func (k harmKind) boundedBy() []string {
-	return [harmKinds][]string{denials: {"denied", "errors"}, failures: {"errors"}, backlogs: {"throttled"}}[k]
+func (k harmKind) boundedBy() []condition.Family {
+	return [harmKinds][]condition.Family{
+		denials: {condition.Denied, condition.Errors}, failures: {condition.Errors}, backlogs: {condition.Throttled},
+	}[k]
 }
 
 // countIn returns the denials or failures in a group's tally.
@@ -193,12 +189,12 @@ func (l *Ledger) judgeHarms(passed []topology.Check, results []CheckResult) {
 		log := l.harmOf(g.Spec.Name)
 		for kind := range harmKinds {
 			s := &log.current[kind]
-			s.expected = s.expected || all.anyExpects(passed, kind.expectedFor(g.Spec), g)
+			s.expected = s.expected || all.anyExpects(passed, kind.expectedBy(g.Spec), g)
 			tolerated := 0
 			for i := range passed {
 				c := &passed[i]
 				s.expected = s.expected || g.Spec.Acks == "0" && g.countsDrops(c, &results[i])
-				if slices.Contains(kind.boundedBy(), c.Metric.Name) && g.isMeasuredBy(c) {
+				if c.Metric.Is(kind.boundedBy()...) && g.isMeasuredBy(c) {
 					tolerated = max(tolerated, all.toleratedEvents(c, &results[i], g))
 				}
 			}
@@ -242,7 +238,7 @@ func (l *Ledger) unexpectedHarm(g *Group) []string {
 	name := g.Spec.Name
 	log := l.harmOf(name)
 	var lines []string
-	describe := func(kind harmKind, noun, metric string) {
+	describe := func(kind harmKind, noun string, metric condition.Family) {
 		episodes := log.unexpected(kind)
 		if len(episodes) == 0 {
 			return
@@ -251,7 +247,7 @@ func (l *Ledger) unexpectedHarm(g *Group) []string {
 		var remedies []string
 		for _, s := range episodes {
 			count += s.count
-			remedies = append(remedies, l.expectEpisode(s, name+"."+metric))
+			remedies = append(remedies, l.expectEpisode(s, name+"."+string(metric)))
 		}
 		first := episodes[0].from
 		lines = append(lines, fmt.Sprintf("group %s had %s, the first in step %d (line %d) and the last with %s, "+
@@ -260,11 +256,11 @@ func (l *Ledger) unexpectedHarm(g *Group) []string {
 			metric, strings.Join(remedies, ", and ")))
 	}
 	if g.Spec.Acks == "0" {
-		describe(denials, "denied request", "dropped")
-		describe(failures, "dropped connection", "dropped")
+		describe(denials, "denied request", condition.Dropped)
+		describe(failures, "dropped connection", condition.Dropped)
 	} else {
-		describe(denials, "denied request", "denied")
-		describe(failures, "error", "errors")
+		describe(denials, "denied request", condition.Denied)
+		describe(failures, "error", condition.Errors)
 	}
 	if log.isBehind && !log.current[backlogs].expected && !log.tolerated[backlogs] {
 		lines = append(lines, fmt.Sprintf("group %s is throttled and behind at the end, and no condition expects that; "+

@@ -130,15 +130,13 @@ func (all Groups) withoutCPUWait(c *topology.Check, failed *CheckResult, w CPUWa
 	low := *failed.Value
 	high := *failed.Value
 	isBehind := all.areDelayedByCPU(w)
-	counter := fleet.Counter(c.Metric.Name)
-	isThroughput := counter == fleet.CountResponses || counter == fleet.CountRecords
 	// More time does not turn clients away that were admitted and allowed.
-	isRejection := counter == fleet.CountRefused || counter == fleet.CountFailed || counter == fleet.CountDenied
+	isRejection := c.Metric.Is(condition.Refused, condition.Failed, condition.Denied)
 	switch {
-	case c.Metric.Latency != "":
+	case c.Metric.IsLatency():
 		low = all.latencyWithoutCPUWait(*failed.Value, w)
 	case c.Metric.Unit == condition.Bytes:
-	case isThroughput:
+	case c.Metric.Has(condition.CountsTraffic):
 		if w.IsSevere() || slices.ContainsFunc(all, func(g *Group) bool { return g.lostMuchOfStep(w) }) {
 			high = math.Inf(1)
 		}
@@ -177,12 +175,12 @@ func (g *Group) lostMuchOfStep(w CPUWait) bool {
 
 // countsOnlyWaits reports whether all that a metric has counted is clients that wait, or that have timed out.
 func (all Groups) countsOnlyWaits(m *condition.Metric) bool {
-	switch fleet.Counter(m.Name) { //nolint:exhaustive // the others are never caused by a wait
-	case "waiting", fleet.CountTimeouts:
+	switch m.Family { //nolint:exhaustive // the others are never caused by a wait
+	case condition.Waiting, condition.Timeouts:
 		return true
-	case fleet.CountRefused, fleet.CountDropped:
+	case condition.Refused, condition.Dropped:
 		return !slices.ContainsFunc(all, func(g *Group) bool { return g.lostConnections() > 0 })
-	case fleet.CountErrors: // of starved applications; see [Group.wasRejected]
+	case condition.Errors: // of starved applications; see [Group.wasRejected]
 		return !slices.ContainsFunc(all, func(g *Group) bool { return g.restarted })
 	}
 	return false

@@ -17,9 +17,9 @@ import (
 // This file finds the conditions that a model cannot decide, although its library could.
 
 // unmodelled returns the groups whose models cannot predict a metric, and the reason for the first such group in all.
-func (all Groups) unmodelled(metric string) (groups []string, why string) {
+func (all Groups) unmodelled(m *condition.Metric) (groups []string, why string) {
 	for _, g := range slices.Backward(all) {
-		if reason := g.unmodelled(metric); reason != "" {
+		if reason := g.unmodelled(m); reason != "" {
 			groups = append(groups, g.Spec.Name)
 			why = fmt.Sprintf("group %s: %s", g.Spec.Name, reason)
 		}
@@ -28,21 +28,19 @@ func (all Groups) unmodelled(metric string) (groups []string, why string) {
 }
 
 // unmodelled returns why a metric of the group's models says nothing about their library, or "".
-func (g *Group) unmodelled(metric string) string {
+func (g *Group) unmodelled(m *condition.Metric) string {
 	runsModels := g.Spec.App != nil && !g.isReal() && !g.stopped
 	isHeldBack := g.exceedsRate && g.Counts[fleet.CountAttempts] > 0
 	switch {
 	case runsModels && g.movedBroker != "":
 		return g.movedBroker + " has moved, and a model does not cache names as its library does"
-	case runsModels && isHeldBack && plan.Family(metric) == "delay":
+	case runsModels && isHeldBack && m.Is(condition.Delay):
 		return "a connection rate may hold the model back, and its library retries at other times"
-	case slices.Contains(plan.AppMetrics(), plan.Family(metric)):
+	case m.Is(plan.AppMetrics()...):
 		return g.Health.Unmodelled
 	}
 	return ""
 }
-
-func countsAttempts(metric string) bool { return metric == "attempts" || metric == "kernel.attempts" }
 
 // retriesFasterThanLibrary reports whether a Java model has been refused with a short reconnect backoff. After a
 // rebootstrap, the library connects only to refresh its metadata, and the backoff of that grows to 1 s.
@@ -65,7 +63,7 @@ func (g *Group) retriesFasterThanLibrary() bool {
 // unmodelledAttempts is like [Groups.unmodelled], for a condition on the attempts of groups or subnets. A model that
 // retries too fast still decides a condition that holds for any count up to its own.
 func (all Groups) unmodelledAttempts(c *topology.Check, o *condition.Observation) (groups []string, why string) {
-	if !countsAttempts(c.Metric.Name) || c.Check(condition.Between(0, o.High, "")).Outcome == outcome.Passed {
+	if !c.Metric.Has(condition.CountsAttempts) || c.Check(condition.Between(0, o.High, "")).Outcome == outcome.Passed {
 		return nil, ""
 	}
 	isCounted := func(g *Group) bool {

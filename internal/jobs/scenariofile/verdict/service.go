@@ -38,11 +38,11 @@ func (g *Group) overdue() int {
 }
 
 // healthMetric returns the metric that counts the group's served clients.
-func (g *Group) healthMetric() string {
+func (g *Group) healthMetric() condition.Family {
 	if g.Spec.App != nil {
-		return "working"
+		return condition.Working
 	}
-	return "connected"
+	return condition.Connected
 }
 
 // judgeService applies the passed conditions of a step to the running groups.
@@ -94,8 +94,8 @@ func (l *Ledger) wasLockedOut(group string) bool {
 
 // expectsUnserved reports whether a condition would be false with a group served, and the others as they are.
 func (all Groups) expectsUnserved(c *topology.Check, g *Group) bool {
-	switch c.Metric.Name {
-	case "connected", "working", "waiting":
+	switch c.Metric.Family {
+	case condition.Connected, condition.Working, condition.Waiting:
 		if g.reachesWhileStarting(c) {
 			return false
 		}
@@ -106,19 +106,20 @@ func (all Groups) expectsUnserved(c *topology.Check, g *Group) bool {
 			}
 		}
 		return isFalseAt(c, all.gaugeIfUnserved(c, 0)) && isFalseAt(c, all.gaugeIfUnserved(c, others))
-	case "dropped", "timeouts": // clients that reconnect should be served again
+	case condition.Dropped, condition.Timeouts: // clients that reconnect should be served again
 		return g.GaveUp > 0 && all.expectsEventsOf(c, g)
-	case "refused", "failed":
+	case condition.Refused, condition.Failed:
 		return all.expectsEventsOf(c, g)
-	case "denied", "errors", "throttled": // these leave other clients connected
+	case condition.Denied, condition.Errors, condition.Throttled: // these leave other clients connected
 		return g.Spec.App != nil && all.expectsHarm(c, g)
+	default:
+		return all.expectsHarm(c, g)
 	}
-	return all.expectsHarm(c, g)
 }
 
 // expectsEventsOf reports whether a condition on a counter would be false without the events of a group.
 func (all Groups) expectsEventsOf(c *topology.Check, g *Group) bool {
-	counter := fleet.Counter(c.Metric.Name)
+	counter := fleet.Counter(c.Metric.Family)
 	others := all.coveredBy(c).sum(false).Counts[counter] - g.Counts[counter]
 	isComparable := others == 0 || c.Metric.Unit != condition.Share
 	return isComparable && g.Counts[counter] > 0 && isFalseAt(c, float64(others))
@@ -128,7 +129,7 @@ func (all Groups) expectsEventsOf(c *topology.Check, g *Group) bool {
 //
 // Example: connected: ">= 90%".
 func (all Groups) allowsUnserved(c *topology.Check, g *Group) bool {
-	isLowerBound := c.Metric.Name == g.healthMetric() && isFalseAt(c, 0)
+	isLowerBound := c.Metric.Is(g.healthMetric()) && isFalseAt(c, 0)
 	allowsSome := c.Value < all.gaugeIfUnserved(c, 0)
 	return isLowerBound && allowsSome && all.Check("assert", c).Outcome != outcome.Failed
 }
@@ -142,7 +143,7 @@ func (all Groups) gaugeIfUnserved(c *topology.Check, lacking int) float64 {
 		}
 	}
 	value := float64(clients - lacking)
-	if c.Metric.Name == "waiting" {
+	if c.Metric.Is(condition.Waiting) {
 		value = float64(lacking)
 	}
 	if c.Metric.Unit == condition.Share {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 func (q *evaluation) isShare() bool { return q.Metric.Unit == condition.Share }
@@ -50,7 +49,7 @@ func (q *evaluation) denominator() (known, pending int) {
 		case !g.stopped:
 			known += g.Spec.Count
 		}
-		if q.counts(fleet.CountRefused, fleet.CountFailed, fleet.CountTimeouts) {
+		if q.Metric.Is(condition.Refused, condition.Failed, condition.Timeouts) {
 			pending += g.pendingAttempts()
 		}
 	}

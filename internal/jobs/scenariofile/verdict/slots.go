@@ -132,12 +132,12 @@ func (b backlog) onceAdmitted(m *condition.Metric, observed float64) (value floa
 		count := math.Round(observed * float64(clients) / condition.Whole) // so that all clients are exactly 100 %
 		return condition.Whole * (count + float64(n)) / float64(clients)
 	}
-	switch m.Name {
-	case "connected", "working":
+	switch {
+	case m.Has(condition.CountsServed):
 		return plus(b.admitted), true
-	case "waiting":
+	case m.Is(condition.Waiting):
 		return max(plus(-b.admitted), 0), true
-	case "connections", "broker.connections", "kernel.established", "kernel.tls", "kernel.served", "kernel.served.max":
+	case m.Has(condition.CountsConnections):
 		hasApps := slices.ContainsFunc(b.groups, func(g *Group) bool { return g.Spec.App != nil })
 		if hasApps && b.admitted > 0 && b.keptOut == 0 { // an application opens several connections
 			return math.Inf(1), true

@@ -8,7 +8,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // This file is the mirror image of late.go. It decides whether a condition may hold only because a lack of CPU time
@@ -64,21 +63,20 @@ func (b backlog) withoutCPUWait(m *condition.Metric, observed float64, w CPUWait
 	}
 	low := observed
 	high := observed
-	counter := fleet.Counter(m.Name)
 	isPending := b.admitted > 0
 	// A busy machine is no reason to doubt clients that have all been served. A quota that ran out is.
 	isMostlyThrottled := w.isMostlyThrottled() && !slices.ContainsFunc(b.groups, func(g *Group) bool { return g.wasRejected(w) })
 	waitsForCPU := (isPending || isMostlyThrottled) && b.keptOut == 0
 	switch {
-	case m.Latency != "":
+	case m.IsLatency():
 		if waitsForCPU {
 			low = b.groups.latencyWithoutCPUWait(observed, w)
 		}
-	case counter == fleet.CountTimeouts, m.Name == "kernel.overflows":
+	case m.Is(condition.Timeouts, condition.KernelOverflows):
 		if waitsForCPU {
 			low = 0
 		}
-	case counter == fleet.CountResponses, counter == fleet.CountRecords:
+	case m.Has(condition.CountsTraffic):
 		sends := slices.ContainsFunc(b.groups, func(g *Group) bool { return g.Requests && g.Connected > 0 })
 		if isPending || isMostlyThrottled && sends {
 			high = math.Inf(1)

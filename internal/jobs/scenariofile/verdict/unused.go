@@ -13,12 +13,12 @@ import (
 
 // withIdleProducers widens an observation of connected or waiting by the producers that have not needed a connection
 // yet.
-func (all Groups) withIdleProducers(o condition.Observation, metric string) condition.Observation {
+func (all Groups) withIdleProducers(o condition.Observation, m *condition.Metric) condition.Observation {
 	unused := all.sum(false).Health.Unused
 	if unused == 0 {
 		return o
 	}
-	if metric == "waiting" {
+	if m.Is(condition.Waiting) {
 		o.Low -= float64(unused)
 	} else {
 		o.High += float64(unused)
@@ -52,10 +52,10 @@ func (q *evaluation) outlastsTimeout() bool {
 		return false
 	}
 	clients := float64(q.total.Connected + q.total.Waiting + q.total.NotDue)
-	switch q.Metric.Name {
-	case "connected":
+	switch {
+	case q.Metric.Is(condition.Connected):
 		return q.Check.Check(q.percentIfShare(condition.Between(0, clients-late, ""))).Outcome == outcome.Failed
-	case "waiting":
+	case q.Metric.Is(condition.Waiting):
 		return q.Check.Check(q.percentIfShare(condition.Between(late, clients, ""))).Outcome == outcome.Failed
 	}
 	return false

@@ -25,8 +25,8 @@ func addConditions(schema *jsonschema.Schema) {
 			conditions.Properties.Set(m.Name, value)
 		}
 		pattern := regexp.QuoteMeta(m.Name)
-		if m.Latency != "" {
-			pattern = m.Latency + `\.(max|` + condition.PercentilePattern + `)`
+		if m.IsLatency() {
+			pattern = string(m.Family) + `\.(max|` + condition.PercentilePattern + `)`
 		}
 		if !slices.Contains(patterns, pattern) {
 			patterns = append(patterns, pattern)
