@@ -193,11 +193,11 @@ type configLoader struct {
 	settings map[string]setting
 	problems []*PropertyError
 	warnings []string
-	noEffect map[string]string // maps each key that has no effect to the text of the warning about it
-	offline  bool              // if set, host names are not looked up
-	jaas     *jaas.File        // the JAAS file, or nil
-	ipv4Only bool              // a source gives the JVM java.net.preferIPv4Stack
-	resolved *provider.Result  // the result of resolving config providers, or nil
+	noEffect map[string]IneffectiveProperty
+	offline  bool             // if set, host names are not looked up
+	jaas     *jaas.File       // the JAAS file, or nil
+	ipv4Only bool             // a source gives the JVM java.net.preferIPv4Stack
+	resolved *provider.Result // the result of resolving config providers, or nil
 
 	// the file's settings, if this process's KAFKA_* variables are read on top of them, and otherwise nil
 	belowEnvironment map[string]setting
@@ -350,16 +350,17 @@ func (l *configLoader) warn(key, format string, args ...any) {
 // warnNoEffect records a warning that a key has no effect.
 func (l *configLoader) warnNoEffect(key, format string, args ...any) {
 	l.warn(key, format, args...)
-	l.markNoEffect(key)
+	l.markNoEffect(key, IneffectiveProperty{})
 }
 
-// markNoEffect stores the most recently recorded warning in l.noEffect as the reason why key has no effect, unless the
-// key has a reason already.
-func (l *configLoader) markNoEffect(key string) {
+// markNoEffect stores p with the most recently recorded warning as the reason why key has no effect, unless the key has
+// a reason already.
+func (l *configLoader) markNoEffect(key string, p IneffectiveProperty) {
 	if l.noEffect == nil {
-		l.noEffect = map[string]string{}
+		l.noEffect = map[string]IneffectiveProperty{}
 	}
-	l.noEffect[key] = cmp.Or(l.noEffect[key], l.warnings[len(l.warnings)-1])
+	p.Warning = l.warnings[len(l.warnings)-1]
+	l.noEffect[key] = cmp.Or(l.noEffect[key], p)
 }
 
 // checkAPIKey returns apiKey as an int16. If apiKey is not between 1 and 32767, checkAPIKey also records a problem with

@@ -24,11 +24,18 @@ func CheckProperties(properties map[string]string, where func(key string) string
 	return l.warnings, l.joinProblems()
 }
 
+// IneffectiveProperty says why a key has no effect.
+type IneffectiveProperty struct {
+	Warning    string
+	IsUnknown  bool   // otherwise the key is known, and has no effect as it is written
+	Suggestion string // the known key that an unknown one resembles, or ""
+}
+
 // IneffectiveProperties returns the keys that are unknown or have no effect, each with its warning from
 // [CheckProperties]. If kafkaListeners is not nil, the warnings come from [CheckKafkaProperties] instead.
 func IneffectiveProperties(
 	properties map[string]string, kafkaListeners []string, where func(key string) string,
-) map[string]string {
+) map[string]IneffectiveProperty {
 	if kafkaListeners != nil {
 		return checkForKafka(properties, kafkaListeners, where).noEffect
 	}
@@ -105,7 +112,9 @@ func checkForKafka(properties map[string]string, listeners []string, where func(
 				l.addProblem(key, "%w", valueErr)
 			}
 		case nearestName(unprefixed) != "" && nearestName(unprefixed) != unprefixed:
-			l.warnNoEffect(key, "%s", unknownKeyMessage(key))
+			suggestion, message := describeUnknownKey(key)
+			l.warn(key, "%s", message)
+			l.markNoEffect(key, IneffectiveProperty{IsUnknown: true, Suggestion: suggestion})
 		}
 	}
 	return l

@@ -50,7 +50,8 @@ func (l *configLoader) classifyKeys(c *Config, controllers []string, strict bool
 // value from the previous line.
 func (l *configLoader) reportUnknownKey(key string, strict bool) {
 	s := l.settings[key]
-	e := &PropertyError{Where: s.location, Key: key, Err: errors.New(unknownKeyMessage(key))}
+	suggestion, message := describeUnknownKey(key)
+	e := &PropertyError{Where: s.location, Key: key, Err: errors.New(message)}
 	isFromFile := s.line < afterAllLines
 	if isFromFile && !javaprops.Printable(key) {
 		e.Key = "syntax"
@@ -60,7 +61,7 @@ func (l *configLoader) reportUnknownKey(key string, strict bool) {
 		l.problems = append(l.problems, e)
 	} else {
 		l.warnings = append(l.warnings, e.Error())
-		l.markNoEffect(key)
+		l.markNoEffect(key, IneffectiveProperty{IsUnknown: true, Suggestion: suggestion})
 	}
 }
 
@@ -185,17 +186,15 @@ func refusalReason(name, value string) string {
 	return ""
 }
 
-// unknownKeyMessage returns the message for an unknown key, with a suggestion if a known name is similar.
-func unknownKeyMessage(key string) string {
-	listener, unprefixed, prefixed := kafkaconfig.SplitListener(key)
-	prefix := ""
-	if prefixed {
-		prefix = "listener.name." + listener + "."
+// describeUnknownKey returns the known key that an unknown one resembles, or "", and the message for the unknown key.
+func describeUnknownKey(key string) (suggestion, message string) {
+	_, unprefixed, _ := kafkaconfig.SplitListener(key)
+	nearest := nearestName(unprefixed)
+	if nearest == "" {
+		return "", "unknown property"
 	}
-	if nearest := nearestName(unprefixed); nearest != "" {
-		return fmt.Sprintf("unknown property; did you mean %s%s?", prefix, nearest)
-	}
-	return "unknown property"
+	suggestion = strings.TrimSuffix(key, unprefixed) + nearest
+	return suggestion, fmt.Sprintf("unknown property; did you mean %s?", suggestion)
 }
 
 // nearestName returns the known property whose name has the smallest edit distance from the given name, or "" if none

@@ -91,14 +91,14 @@ func (s *settings) checkKeys() {
 	// brokerlab's broker knows Kafka's keys, and also those of the KIPs.
 	ineffective := broker.IneffectiveProperties(config, nil, func(string) string { return "stage.Broker" })
 	for _, key := range slices.Sorted(maps.Keys(ineffective)) {
-		message := ineffective[key]
-		if !strings.Contains(message, "unknown property") {
+		p := ineffective[key]
+		if !p.IsUnknown {
 			continue // it may be ineffective only without the keys that the lab adds
 		}
-		if strings.Contains(message, "did you mean") && Target().Home == "" {
-			Fail(message)
+		if p.Suggestion != "" && Target().Home == "" {
+			Fail(p.Warning)
 		}
-		GinkgoWriter.Println(message)
-		report.Attach(report.Unchecked(message))
+		GinkgoWriter.Println(p.Warning)
+		report.Attach(report.Unchecked(p.Warning))
 	}
 }

@@ -78,13 +78,18 @@ func CheckKafkaValues(n *topology.Node) (warnings []string, err error) {
 
 // Ineffective returns, by key, the warnings of [CheckNode] that say that the key is unknown or has no effect at all.
 func Ineffective(lab *topology.Lab, n *topology.Node) map[string]string {
-	if n.Kind != topology.Kafka {
-		return broker.IneffectiveProperties(netlab.BrokerProperties(lab, n), nil, placeIn(n))
-	}
-	config, ignored := asInKafka44(n, placeIn(n))
 	all := map[string]string{}
-	maps.Copy(all, broker.IneffectiveProperties(config, append([]string{}, netlab.KafkaListenerNames(n)...), placeIn(n)))
-	maps.Copy(all, ignored)
+	var found map[string]broker.IneffectiveProperty
+	if n.Kind == topology.Kafka {
+		config, ignored := asInKafka44(n, placeIn(n))
+		maps.Copy(all, ignored)
+		found = broker.IneffectiveProperties(config, append([]string{}, netlab.KafkaListenerNames(n)...), placeIn(n))
+	} else {
+		found = broker.IneffectiveProperties(netlab.BrokerProperties(lab, n), nil, placeIn(n))
+	}
+	for key, p := range found {
+		all[key] = cmp.Or(all[key], p.Warning)
+	}
 	return all
 }
 
