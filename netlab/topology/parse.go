@@ -2,6 +2,7 @@ package topology
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -35,31 +36,13 @@ func Load(path string) (*Lab, error) { return LoadWith(path, nil) }
 // LoadWith is like [Load], but vars overrides the values of the file's variables. It ignores names that the file does
 // not declare: see [Lab.Vars].
 func LoadWith(path string, vars map[string]string) (*Lab, error) {
-	text, err := ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	return parseWith(path, text, vars, nil)
+	return parseOptions{vars: vars}.load(path)
 }
 
 // LoadNodes is like [LoadWith], but leaves out the clients and steps. It gives the nodes of a scenario whose groups no
 // longer fit their config-file.
 func LoadNodes(path string, vars map[string]string) (*Lab, error) {
-	text, err := ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	file, r := decodeFile(path, text, vars)
-	if file == nil {
-		return nil, r.err()
-	}
-	file.Clients = nil
-	file.Steps = nil
-	lab := file.resolve(r, filepath.Dir(path))
-	if err := r.err(); err != nil {
-		return nil, err
-	}
-	return lab, nil
+	return parseOptions{vars: vars, onlyNodes: true}.load(path)
 }
 
 // ReadFile returns the text of the lab file at path. It stops at the size that no lab file can have, with an [InvalidError].
@@ -88,16 +71,39 @@ func Parse(path string, text []byte) (*Lab, error) { return ParseChecked(path, t
 // ParseChecked is like [Parse], for untrusted text. Before it opens a file that the text names, such as a config-file,
 // it calls check with the path. If check returns an error, the file is refused.
 func ParseChecked(path string, text []byte, check func(path string) error) (*Lab, error) {
-	return parseWith(path, text, nil, check)
+	return parseOptions{check: check}.parse(path, text)
 }
 
-// parseWith implements [LoadWith] and [ParseChecked]. vars overrides the file's variables, and check approves each file
-// that the text names. Both may be nil.
-func parseWith(path string, text []byte, vars map[string]string, check func(path string) error) (*Lab, error) {
-	file, r := decodeFile(path, text, vars)
-	r.checkFile = check
-	if len(r.problems) > 0 && file == nil {
+// ParseUnnamed is like [Parse], but a text without the key "name" gets defaultName.
+func ParseUnnamed(path string, text []byte, defaultName string) (*Lab, error) {
+	return parseOptions{defaultName: defaultName}.parse(path, text)
+}
+
+// parseOptions holds what the variants of [Load] and [Parse] differ in.
+type parseOptions struct {
+	vars        map[string]string
+	check       func(path string) error
+	defaultName string
+	onlyNodes   bool
+}
+
+func (o parseOptions) load(path string) (*Lab, error) {
+	text, err := ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return o.parse(path, text)
+}
+
+func (o parseOptions) parse(path string, text []byte) (*Lab, error) {
+	file, r := decodeFile(path, text, o.vars)
+	if file == nil {
 		return nil, r.err()
+	}
+	r.checkFile = o.check
+	file.Name = cmp.Or(file.Name, o.defaultName)
+	if o.onlyNodes {
+		file.Clients, file.Steps = nil, nil
 	}
 	lab := file.resolve(r, filepath.Dir(path))
 	if err := r.err(); err != nil {

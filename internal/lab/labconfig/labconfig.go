@@ -97,6 +97,11 @@ func sourceOf(n *topology.Node) *topology.ConfigSource {
 	return cmp.Or(n.ConfigSource, &topology.ConfigSource{})
 }
 
+// IsSetIn reports whether a line of the lab file at path sets a key of a node.
+func IsSetIn(path string, n *topology.Node, key string) bool {
+	return strings.HasPrefix(sourceOf(n).Places[key], path+":")
+}
+
 // placeIn returns a function that says where a key of the node was set.
 func placeIn(n *topology.Node) func(key string) string {
 	return func(key string) string { return cmp.Or(sourceOf(n).Places[key], "node "+n.Name) }

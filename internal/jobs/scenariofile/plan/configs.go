@@ -72,12 +72,11 @@ func (p *checker) checkStatic(n *topology.Node) error {
 	ineffective := labconfig.Ineffective(p.File, n)
 	unapplied := labconfig.UnappliedByKey(p.File, n)
 	for _, key := range slices.Sorted(maps.Keys(n.Config)) {
-		where := placeOf(n, key)
-		inScenario := strings.HasPrefix(where, p.path+":") // a production server.properties has many keys that do not matter here
+		inScenario := labconfig.IsSetIn(p.path, n, key) // a production server.properties has many keys that do not matter here
 		_, known := kafkaconfig.Resolve(key)
 		switch err := p.missingInKafka(n, key); {
 		case err != nil:
-			problems = append(problems, fmt.Errorf("%s: %w", where, err))
+			problems = append(problems, fmt.Errorf("%s: %w", placeOf(n, key), err))
 		case !inScenario:
 		case ineffective[key] != "":
 			problems = append(problems, errors.New(ineffective[key]))

@@ -3,11 +3,9 @@
 package testlab
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"os"
 	"slices"
@@ -31,10 +29,7 @@ const fileName = "lab file"
 // gets a name that no other lab has. Load refuses what a test could pass without: steps, a config that the lab would
 // not apply, and a Kafka release that is not installed.
 func Load(text []byte, testPID int) (*topology.Lab, error) {
-	lab, err := topology.Parse(fileName, text)
-	if err != nil && strings.Contains(err.Error(), fileName+":1:1: name is missing") {
-		lab, err = topology.Parse(fileName, withName(text))
-	}
+	lab, err := topology.ParseUnnamed(fileName, text, string(testLabs))
 	if err != nil {
 		return nil, err
 	}
@@ -52,14 +47,6 @@ func Load(text []byte, testPID int) (*topology.Lab, error) {
 		return nil, err
 	}
 	return lab, nil
-}
-
-// withName adds the key "name" to the text of a lab file, in such a way that line numbers stay right.
-func withName(text []byte) []byte {
-	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
-		return bytes.Replace(text, []byte("{"), []byte("{name: test, "), 1)
-	}
-	return append(slices.Clip(text), "\nname: test\n"...)
 }
 
 // addAdminIfNone keeps the default super user in a lab with users of its own. That user creates the topics and ACLs,
@@ -111,11 +98,16 @@ func checkKeys(written *topology.Lab) error {
 	lab := netlab.Localize(written)
 	var problems []string
 	for i := range lab.Nodes {
-		if n := &lab.Nodes[i]; n.Serves() {
-			problems = slices.AppendSeq(problems, maps.Values(labconfig.Ineffective(lab, n)))
+		n := &lab.Nodes[i]
+		if !n.Serves() {
+			continue
+		}
+		for key, warning := range labconfig.Ineffective(lab, n) {
+			if labconfig.IsSetIn(fileName, n, key) {
+				problems = append(problems, warning)
+			}
 		}
 	}
-	problems = slices.DeleteFunc(problems, func(p string) bool { return !strings.HasPrefix(p, fileName+":") })
 	untested := labconfig.FindUntested(lab)
 	problems = slices.Concat(problems, untested.UnappliedOverrides(), labconfig.Unchecked(written))
 	if len(problems) == 0 {
