@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/step/health"
 )
 
 // member is one client of a [Population], across all its reconnects. It has a goroutine only while it has work to do,
@@ -274,8 +276,8 @@ func (m *member) countUnresolved(target Target) time.Time {
 	m.update(func(t *Tally) {
 		t.Counts[CountAttempts]++
 		t.Counts[CountRefused]++
-		t.LastError = fmt.Sprintf("a broker advertises %s, which has no address that the clients can reach",
-			target.Name)
+		t.setLastError("", fmt.Sprintf("a broker advertises %s, which has %s that the clients can reach",
+			target.Name, health.NoAddress))
 		if m.app != nil {
 			m.app.warn(t.LastError)
 		}

@@ -38,7 +38,7 @@ func (m *member) countOpened(tally *Tally, r *Record) {
 	}
 	if r.Push != 0 { // the error code of the PushConfig response
 		tally.Counts[CountErrors]++
-		tally.LastError = fmt.Sprintf("PushConfig returned error code %d", r.Push)
+		tally.setLastError("", fmt.Sprintf("PushConfig returned error code %d", r.Push))
 		if r.Push == kerr.UnsupportedVersion.Code {
 			tally.LastError = "PushConfig returned UNSUPPORTED_VERSION: set client.config.policy.class.name on the broker"
 		}
@@ -127,7 +127,7 @@ func (m *member) countResponse(tally *Tally, summary *responseSummary) {
 	if summary.code != 0 {
 		tally.Counts[CountErrors]++
 		tally.LastErrorCode = kerr.TypedErrorForCode(summary.code).Message
-		tally.LastError = tally.LastErrorCode
+		tally.setLastError("", tally.LastErrorCode)
 	}
 	if isAuthorizationError(summary.code) {
 		tally.Counts[CountDenied]++
@@ -193,11 +193,11 @@ func (m *member) countClosed(tally *Tally, r *Record) {
 		tally.Counts[CountDropped]++
 	}
 	phaseNames := map[Phase]string{
-		Connecting: "the TCP handshake", Handshaking: "the TLS handshake", Greeting: "ApiVersions",
+		Connecting: "the " + health.TCPHandshake, Handshaking: "the TLS handshake", Greeting: "ApiVersions",
 		Authenticating: "SASL",
 		Pushing:        "PushConfig", Held: "normal operation", Reauthenticating: "re-authentication",
 	}
-	tally.LastError = fmt.Sprintf("%s during %s (%s)", r.Outcome, phaseNames[r.Phase], r.Error)
+	tally.setLastError(r.Outcome, fmt.Sprintf("%s during %s (%s)", r.Outcome, phaseNames[r.Phase], r.Error))
 	isRemote := func(target Target) bool { return m.applyMove(target).Address == r.Remote }
 	if !slices.ContainsFunc(m.route.targets, isRemote) {
 		host := cmp.Or(m.target.Name, r.Remote.Addr().String())

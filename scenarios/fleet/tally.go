@@ -75,6 +75,8 @@ type Tally struct {
 	GivenUp map[Latency][]time.Duration
 	// LastError describes the latest connection failure or error code.
 	LastError string
+	// LastOutcome is how the connection ended that LastError describes. It is "" for any other error.
+	LastOutcome Outcome
 	// LastErrorCode is the name of the latest error code, also if a connection has failed since.
 	LastErrorCode string
 }
@@ -153,8 +155,14 @@ func (t *Tally) addEvents(other *Tally) {
 	}
 	appendSamples(t.Finished, other.Finished)
 	appendSamples(t.GivenUp, other.GivenUp)
-	t.LastError = cmp.Or(other.LastError, t.LastError)
+	if other.LastError != "" {
+		t.setLastError(other.LastOutcome, other.LastError)
+	}
 	t.LastErrorCode = cmp.Or(other.LastErrorCode, t.LastErrorCode)
+}
+
+func (t *Tally) setLastError(outcome Outcome, text string) {
+	t.LastOutcome, t.LastError = outcome, text
 }
 
 func appendSamples(to, from map[Latency][]time.Duration) {

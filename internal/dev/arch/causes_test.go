@@ -43,6 +43,7 @@ func usableByCauses() map[string][]string {
 		module + "/internal/kafka/principal":    {"Anonymous"},
 		module + "/internal/observe":            {"Broker", "Listener", "Tightest"},
 		module + "/internal/step/condition":     all,
+		module + "/internal/step/health":        {"NoAddress", "TCPHandshake"},
 		module + "/netlab":                      {"Cut", "LinkStatus"},
 		module + "/internal/kafka/serverconfig": {"IPv4OnlyOption", "Prefix"},
 		module + "/internal/observe/kafkalimits": {
@@ -53,7 +54,7 @@ func usableByCauses() map[string][]string {
 			"Kafka", "Lab", "LinkChange", "Node", "Origin", "Position",
 		},
 		module + "/scenarios/fleet": {
-			"*Latency", "Behaviour", "Consume", "Count*", "Produce", "Protocol", "ReauthFailed", "Refused",
+			"*Latency", "Behaviour", "Consume", "Count*", "Produce", "Protocol", "ReauthFailed", "TLSFailed",
 		},
 	}
 }

@@ -4,6 +4,13 @@ import (
 	"time"
 )
 
+// Words in the errors of brokerlab's clients that say that an address was not reached. A model reports its errors as
+// text, like its library, so the runner looks for these beside the words of the libraries.
+const (
+	TCPHandshake = "TCP handshake"
+	NoAddress    = "no address"
+)
+
 // Report holds the activity of a group's applications since the previous report, and their current state.
 type Report struct {
 	// Working counts the applications whose latest request to each leader since [Group.ForgetWork] succeeded, with none

@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/step/health"
 )
 
 // unboundAddresses names the addresses that clients dial, and at which their broker does not listen.
@@ -92,7 +93,8 @@ type failedDetour struct {
 }
 
 // failedDial matches the errors of models and libraries at an address where nothing listens.
-var failedDial = regexp.MustCompile(`TCP handshake|no address|could not be established|Connection refused`)
+var failedDial = regexp.MustCompile(
+	health.TCPHandshake + "|" + health.NoAddress + "|could not be established|Connection refused")
 
 func (e *Evidence) detourOf(g *verdict.Group) (failedDetour, bool) {
 	var unreported failedDetour

@@ -20,7 +20,7 @@ var libraryLoginError = regexp.MustCompile(`(?i)authentication|handshake fail|ss
 var libraryDisconnect = regexp.MustCompile(`terminated during authentication|Disconnected|reset by peer`)
 
 // handshakeError matches the errors of a failed TLS handshake, of brokerlab's clients and of the libraries.
-var handshakeError = regexp.MustCompile(`(?i)tls failed|ssl handshake fail|ssl error|ssl\w*exception`)
+var handshakeError = regexp.MustCompile(`(?i)` + string(fleet.TLSFailed) + `|ssl handshake fail|ssl error|ssl\w*exception`)
 
 // wrongNameError matches those that say that the broker's certificate is for another host. librdkafka has the same
 // error for an unknown CA, which is an obstacle of the plan.

@@ -1,7 +1,6 @@
 package verdict
 
 import (
-	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -26,6 +25,4 @@ func (l *Ledger) logAttempts(period *Group, now time.Time) {
 }
 
 // FoundNoListener reports whether the group's last failed attempt was refused by the kernel, and not by a broker.
-func (g *Group) FoundNoListener() bool {
-	return strings.HasPrefix(g.LastError, string(fleet.Refused))
-}
+func (g *Group) FoundNoListener() bool { return g.LastOutcome == fleet.Refused }

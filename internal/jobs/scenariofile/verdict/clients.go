@@ -66,6 +66,9 @@ func (all Groups) Figures() map[string]map[string]int {
 	return figures
 }
 
+// clientSource is the source of a metric that brokerlab's own clients measure.
+const clientSource = "clients"
+
 // metricSource returns what measures a metric for the group, or "" if nothing does.
 func (g *Group) metricSource(m *condition.Metric) string {
 	switch {
@@ -74,7 +77,7 @@ func (g *Group) metricSource(m *condition.Metric) string {
 	case m.Is(condition.Rebalances), g.Spec.App == nil && m.Has(condition.NeedsApp), plan.Unacknowledged(g.Spec, m):
 		return ""
 	case !g.isReal():
-		return "clients"
+		return clientSource
 	case m.Is(condition.Connections, condition.Attempts):
 		return "kernel"
 	case m.Is(plan.AppMetrics()...):
@@ -239,12 +242,12 @@ func (all Groups) metricSources(m *condition.Metric) string {
 		names = append(names, g.metricSource(m))
 	}
 	slices.Sort(names)
-	return cmp.Or(strings.Join(slices.Compact(names), " and "), "clients")
+	return cmp.Or(strings.Join(slices.Compact(names), " and "), clientSource)
 }
 
 // gauge reads connected or waiting.
 func gauge(t *fleet.Tally, m *condition.Metric, until bool) condition.Observation {
-	low, high, note := t.Connected-t.Unconfirmed, t.Connected, "clients"
+	low, high, note := t.Connected-t.Unconfirmed, t.Connected, clientSource
 	if m.Is(condition.Waiting) {
 		low, high = t.Waiting, t.Waiting+t.Unconfirmed
 	}

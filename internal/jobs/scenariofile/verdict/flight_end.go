@@ -69,7 +69,7 @@ func (l *Ledger) dropsSinceLastStep() Tallies {
 			carried[name] = fleet.NewTally()
 			carried[name].Counts[fleet.CountDropped] = dropped
 			carried[name].Counts[fleet.CountTimeouts] = min(dropped, t.Counts[fleet.CountTimeouts])
-			carried[name].LastError = t.LastError
+			carried[name].LastError, carried[name].LastOutcome = t.LastError, t.LastOutcome
 		}
 	}
 	return carried

@@ -210,7 +210,7 @@ func (all Groups) count(m *condition.Metric) condition.Observation {
 	if pending > 0 && (unit == "attempt" || name == fleet.CountTimeouts) {
 		note += fmt.Sprintf(", %d pending", pending)
 	}
-	if source := all.metricSources(m); source != "clients" {
+	if source := all.metricSources(m); source != clientSource {
 		note = source + ": " + note
 	}
 	o := condition.Exactly(float64(value), note)

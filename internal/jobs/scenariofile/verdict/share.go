@@ -71,7 +71,7 @@ func (q *evaluation) fraction(count condition.Observation, total int) string {
 		return count.Note
 	}
 	text := fmt.Sprintf("%.0f of %s", count.Low, textfmt.Plural(total, "client"))
-	if count.Note == "clients" {
+	if count.Note == clientSource {
 		return text
 	}
 	return text + "; " + count.Note
