@@ -50,7 +50,7 @@ func (e plainExchange) diagnose(token []byte, err error) (cause, detail, user st
 	// name and the password one field too early.
 	case user == "", !userExists && password == "" && authorizationID != "":
 		return protocol.CauseSASLError, detail, ""
-	case password == "", err.Error() == authorizationIDMismatch:
+	case password == "", errors.Is(err, errAuthorizationID):
 		return protocol.CauseSASLError, detail, user
 	case userExists:
 		return protocol.CauseWrongPassword, wrongPassword, user

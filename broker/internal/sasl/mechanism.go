@@ -38,8 +38,9 @@ func (e *deniedError) Error() string { return e.text }
 // denied returns a [deniedError] with a formatted message.
 func denied(format string, args ...any) error { return &deniedError{fmt.Sprintf(format, args...)} }
 
-// authorizationIDMismatch is the message for an authorization ID other than the user name, in both PLAIN and SCRAM.
-const authorizationIDMismatch = "Authentication failed: Client requested an authorization id that is different from username"
+// errAuthorizationID is the failure for an authorization ID other than the user name, in both PLAIN and SCRAM.
+var errAuthorizationID = denied(
+	"Authentication failed: Client requested an authorization id that is different from username")
 
 // plainExchange implements PLAIN (RFC 4616) as Kafka does. The message holds the authorization ID, the user and the
 // password, separated by NUL bytes.
@@ -63,7 +64,7 @@ func (e plainExchange) step(message []byte) (reply []byte, user string, done boo
 	case subtle.ConstantTimeCompare([]byte(password), []byte(storedPassword)) != 1 || !userExists:
 		return nil, "", false, denied("Authentication failed: Invalid username or password")
 	case authorizationID != "" && authorizationID != user:
-		return nil, "", false, denied(authorizationIDMismatch)
+		return nil, "", false, errAuthorizationID
 	}
 	return []byte{}, user, true, nil
 }
@@ -163,7 +164,7 @@ func (e *scramExchange) step(message []byte) (reply []byte, user string, done bo
 		return nil, "", false, err
 	}
 	if authorizationID != "" && authorizationID != e.conversation.Username() {
-		return nil, "", false, denied(authorizationIDMismatch)
+		return nil, "", false, errAuthorizationID
 	}
 	return []byte(response), "", false, nil
 }

@@ -27,7 +27,7 @@ const brokersTimeout = 10 * time.Second
 func ForCluster(ctx context.Context, cl *kgo.Client, name, flag string) (v Version, warnings []string, err error) {
 	var given Version
 	if flag != "" {
-		if given, err = parseFlag(flag); err != nil {
+		if given, err = parseGiven(FromFlag, flag); err != nil {
 			return Version{}, nil, err
 		}
 	}

@@ -106,7 +106,7 @@ func (v Version) CIDRWarning(acls []acl.Binding) string {
 // [Default]. config may be nil.
 func ForFiles(flag string, config *serverconfig.Config) (Version, error) {
 	if flag != "" {
-		return parseFlag(flag)
+		return parseGiven(FromFlag, flag)
 	}
 	config = cmp.Or(config, &serverconfig.Config{})
 	named, properties := config.Release, config.Properties
@@ -150,27 +150,28 @@ func ForLab(name, place string) (Version, error) {
 	if name == before40 || name == before44 {
 		return Version{Name: name, Known: true, Source: place}, nil
 	}
-	v, err := parseFlag(strings.TrimSuffix(name, " or later"))
+	v, err := parseGiven("kafka-version", strings.TrimSuffix(name, " or later"))
 	if err != nil {
-		return v, fmt.Errorf("%s: %s", place, strings.Replace(err.Error(), FromFlag, "kafka-version", 1))
+		return v, fmt.Errorf("%s: %w", place, err)
 	}
 	v.Source = place
 	return v, nil
 }
 
-func parseFlag(flag string) (Version, error) {
-	name := strings.TrimSpace(flag)
+// parseGiven parses the value of a flag or of a lab file's key.
+func parseGiven(key, value string) (Version, error) {
+	name := strings.TrimSpace(value)
 	major, minor, ok := parseRelease(name)
 	switch {
 	case ok:
 		return Version{Name: name, CIDR: matchesCIDR(major, minor), Known: true, Source: FromFlag}, nil
 	case strings.Contains(name, "-IV"):
-		return Version{}, fmt.Errorf("invalid %s %q: that is a metadata.version; give the release that the brokers run, such as 4.4 or 3.9.1", FromFlag, flag)
+		return Version{}, fmt.Errorf("invalid %s %q: that is a metadata.version; give the release that the brokers run, such as 4.4 or 3.9.1", key, value)
 	case major > 4:
 		return Version{}, fmt.Errorf("invalid %s %q: give the Apache Kafka release (Confluent Platform 7.9 is 3.9, and 8.0 is 4.0), "+
-			"or 4.4 for any later one", FromFlag, flag)
+			"or 4.4 for any later one", key, value)
 	}
-	return Version{}, fmt.Errorf("invalid %s %q: give an Apache Kafka release, such as 4.4 or 3.9.1", FromFlag, flag)
+	return Version{}, fmt.Errorf("invalid %s %q: give an Apache Kafka release, such as 4.4 or 3.9.1", key, value)
 }
 
 var releasePattern = regexp.MustCompile(`^(\d{1,2})\.(\d{1,2})(\.(\d{1,3}|x)){0,2}$`)

@@ -71,11 +71,8 @@ func (p *Program) kill() []process {
 
 // observed returns how the program has ended, and whether that meets the expected status. For a wrapper, its children decide.
 func (e *Ending) observed(p *Program, expected int) (string, bool) {
-	switch {
-	case e.late && e.signalled:
-		return fmt.Sprintf("still running %v after SIGTERM", e.limit), false
-	case e.late:
-		return fmt.Sprintf("still running after %v", e.limit), false
+	if e.late {
+		return "still running " + e.lateness(), false
 	}
 	all := slices.Concat(e.children, []string{p.status})
 	want := exitPrefix + strconv.Itoa(expected)
@@ -91,6 +88,14 @@ func (e *Ending) observed(p *Program, expected int) (string, bool) {
 		return cleanExit, expected == 0
 	}
 	return "ended by SIGTERM", expected == 0 || want == terminatedExit
+}
+
+// lateness says when a late program was still running.
+func (e *Ending) lateness() string {
+	if e.signalled {
+		return fmt.Sprintf("%v after SIGTERM", e.limit)
+	}
+	return fmt.Sprintf("after %v", e.limit)
 }
 
 // Late is the ending of a program that still runs after a limit.
@@ -120,7 +125,7 @@ func (p *Program) Judge(ctx context.Context, kind string, want *topology.Exit, e
 	case want.AnyStatus:
 		status.Expected, status.Observed, status.Outcome = "any", observed, outcome.Passed
 	case e.late:
-		status.Observed, status.Note = "still running", fmt.Sprintf("the %s, %s", p.Title, strings.TrimPrefix(observed, "still running "))
+		status.Observed, status.Note = "still running", fmt.Sprintf("the %s, %s", p.Title, e.lateness())
 		if len(e.left) > 0 {
 			status.Note += "; killed " + processNames(e.left)
 		}
