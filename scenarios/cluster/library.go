@@ -163,37 +163,14 @@ func (b javaBuild) compile(ctx context.Context) error {
 // jdkTool returns the command for a JDK tool such as javac.
 func jdkTool(name string) string { return kafkahome.Program(name, os.Getenv) }
 
-// pythonProgram returns the command line for load.py. It uses the first of [pythonCandidates] that has confluent-kafka.
+// pythonProgram returns the command line for load.py.
 func pythonProgram(ctx context.Context) ([]string, error) {
-	var errs []error
-	for _, python := range pythonCandidates() {
-		err := runCommand(ctx, []string{python, "-c", "import confluent_kafka"})
-		if err == nil {
-			return []string{python, "-c", string(programSource("load.py"))}, nil
-		}
-		errs = append(errs, err)
+	python := kafkahome.Python()
+	if err := runCommand(ctx, []string{python, "-c", "import confluent_kafka"}); err != nil {
+		return nil, fmt.Errorf("%s lacks confluent-kafka: install that, or name another Python in %s: %w",
+			python, kafkahome.PythonVariable, err)
 	}
-	return nil, fmt.Errorf("no Python has confluent-kafka (scripts/clients.sh installs it): %w", errors.Join(errs...))
-}
-
-// pythonCandidates returns the Python interpreters to try, in order. The first is the one that scripts/clients.sh
-// installs in build/clients/venv, if that exists in or above the working directory. The last is python3 from PATH.
-func pythonCandidates() []string {
-	fallback := []string{"python3"}
-	dir, err := os.Getwd()
-	if err != nil {
-		return fallback
-	}
-	for {
-		python := filepath.Join(dir, "build", "clients", "venv", "bin", "python3")
-		if _, err := os.Stat(python); err == nil {
-			return append([]string{python}, fallback...)
-		}
-		if dir == filepath.Dir(dir) {
-			return fallback
-		}
-		dir = filepath.Dir(dir)
-	}
+	return []string{python, "-c", string(programSource("load.py"))}, nil
 }
 
 // runCommand runs a command and discards its output. If the command fails, the error includes the last line of output.

@@ -11,6 +11,14 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
+func TestLibrdkafkaRunsInThePythonThatTheVariableNames(t *testing.T) {
+	const python = "true" // it imports anything
+	t.Setenv(kafkahome.PythonVariable, python)
+	if args, err := pythonProgram(t.Context()); err != nil || args[0] != python {
+		t.Errorf("pythonProgram = %.20q, %v, want a command line of %s", args, err, python)
+	}
+}
+
 // Go runs this test before TestCluster, which is in the external test package. The specs then find the program compiled.
 func TestJavaLoadProgramIsCompiledAndCached(t *testing.T) {
 	if _, err := kafkahome.Find(stage.EngineVersion); err != nil {

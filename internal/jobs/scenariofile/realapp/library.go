@@ -15,9 +15,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafka/pushjar"
 )
 
-// pythonVariable names the Python that has confluent-kafka, if that is not python3 in PATH.
-const pythonVariable = "BROKERLAB_PYTHON"
-
 var (
 	//go:embed App.java
 	javaProgram string
@@ -46,8 +43,6 @@ logger.network.level=INFO
 `
 )
 
-func python() string { return cmp.Or(os.Getenv(pythonVariable), "python3") }
-
 func (s *Spec) kafka() (kafkahome.Home, error) {
 	return kafkahome.Find(cmp.Or(s.App.Version, kafkahome.Default))
 }
@@ -56,9 +51,9 @@ func (s *Spec) kafka() (kafkahome.Home, error) {
 func (s *Spec) command(ctx context.Context, dir string) ([]string, error) {
 	write := func(name, text string) error { return os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600) }
 	if !s.App.Java() {
-		program, err := exec.LookPath(python())
+		program, err := exec.LookPath(kafkahome.Python())
 		if err != nil {
-			return nil, fmt.Errorf("%s needs Python: install python3, or name another in %s: %w", s.App.Name, pythonVariable, err)
+			return nil, fmt.Errorf("%s needs Python: install python3, or name another in %s: %w", s.App.Name, kafkahome.PythonVariable, err)
 		}
 		program, err = filepath.Abs(program)
 		return []string{program, filepath.Join(dir, "app.py")}, errors.Join(err, write("app.py", pythonProgram))
@@ -95,7 +90,7 @@ func (s *Spec) explain(output string) string {
 	switch {
 	case strings.Contains(output, "No module named 'confluent_kafka'"):
 		return fmt.Sprintf("%s needs confluent-kafka: run %s -m pip install confluent-kafka, or name a Python that has it in %s",
-			s.App.Name, python(), pythonVariable)
+			s.App.Name, kafkahome.Python(), kafkahome.PythonVariable)
 	case strings.Contains(output, "jdk.compiler"):
 		return s.App.Name + " needs a JDK, and this Java has no compiler: run apt-get install default-jdk-headless, or set JAVA_HOME"
 	}

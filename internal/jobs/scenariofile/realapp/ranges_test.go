@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -27,11 +28,11 @@ func edgeValues(java bool) []string {
 
 func TestAModelAcceptsTheValuesThatItsLibraryAccepts(t *testing.T) {
 	testenv.Long(t, "it starts the client libraries")
-	python, _ := filepath.Abs(cmp.Or(os.Getenv(pythonVariable), "../../../../build/clients/venv/bin/python"))
+	python, _ := filepath.Abs(cmp.Or(os.Getenv(kafkahome.PythonVariable), "../../../../build/clients/venv/bin/python"))
 	if _, err := os.Stat(python); err != nil {
 		t.Skip("missing dependency: confluent-kafka is not installed: make client-libraries installs it")
 	}
-	t.Setenv(pythonVariable, python)
+	t.Setenv(kafkahome.PythonVariable, python)
 	for _, name := range []string{"java-producer", "java-consumer", "librdkafka-producer", "librdkafka-consumer"} {
 		for _, key := range (&fleet.App{Name: name}).PropertyNames() {
 			t.Run(name+" "+key, func(t *testing.T) {
