@@ -113,11 +113,10 @@ func mayShareCluster(quorum, other []string) bool {
 	return len(quorum) == 0 || len(other) == 0 || slices.ContainsFunc(quorum, isShared)
 }
 
-// countReplicas returns the number of brokers of a Kafka resource, or no value if that is not known. text is the whole
-// file, which may have node pools.
-func countReplicas(name, text string, resource yaml.Node) Setting {
-	s := &strimzi{name: name}
-	pools := s.brokerPools(text, resource)
+// countReplicas returns the number of brokers of a Kafka resource, or no value if that is not known.
+func countReplicas(all nodePools, resource yaml.Node) Setting {
+	s := &strimzi{name: all.file, err: all.err}
+	pools := s.brokerPools(all)
 	usesPools := s.get(resource, "metadata", "annotations", "strimzi.io/node-pools").Value == "enabled"
 	if len(pools) == 0 && !usesPools {
 		pools = []yaml.Node{s.get(resource, "spec", "kafka")}

@@ -119,7 +119,7 @@ func fromContainer(s *container.Service, where string, o Options) (*File, error)
 	m.resources = containerResources(s)
 	m.fields = networkFields(s)
 	if !nativeImage.MatchString(s.Image.Value) {
-		m.refusals = append(heapRefusals(heapSizesOf(s.Variables)), m.resources.refusals()...)
+		m.refusals = append(heapRefusals(m.resources.heapSizes), m.resources.refusals()...)
 	}
 	m.checkListenerNames()
 	m.useHostPaths()

@@ -129,10 +129,10 @@ type fieldReader struct {
 	nodes int // that were read
 }
 
-// strimziFields returns the [File.Fields] of a Kafka resource. text is the whole file, whose node pools may have
-// templates of their own. If a part cannot be read, that text is the only field, so that any change of it shows.
-func strimziFields(name, text string, resource yaml.Node) map[string]*Field {
-	r := &fieldReader{strimzi: strimzi{name: name}, found: map[string]*Field{}}
+// strimziFields returns the [File.Fields] of a Kafka resource. Its node pools may have templates of their own. If a
+// part cannot be read, the text of the whole file is the only field, so that any change of it shows.
+func strimziFields(all nodePools, text string, resource yaml.Node) map[string]*Field {
+	r := &fieldReader{strimzi: strimzi{name: all.file}, found: map[string]*Field{}}
 	for _, l := range r.listenersOf(resource).Content {
 		r.read(kafkaPrefix+"listeners."+r.get(*l, "name").Value+".", "", *l)
 	}
@@ -142,8 +142,8 @@ func strimziFields(name, text string, resource yaml.Node) map[string]*Field {
 	r.readSizes(kafkaPrefix, kafka)
 	r.readService(kafkaPrefix+"template.", "externalBootstrapService", r.get(kafka, "template"))
 	hasSharedFields := r.readService(kafkaPrefix+"template.", "perPodService", r.get(kafka, "template"))
-	lenient := &strimzi{name: name} // another cluster's pool may be a template
-	for _, pool := range lenient.poolsOf(text, resource) {
+	lenient := &strimzi{name: all.file} // another cluster's pool may be a template
+	for _, pool := range all.pools {
 		prefix := poolPrefix + lenient.get(*pool, "metadata", "name").Value + "."
 		r.readSizes(prefix, lenient.get(*pool, "spec"))
 		r.read(prefix, "roles", r.get(*pool, "spec", "roles"))

@@ -10,8 +10,6 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
 // Refusal is a fault of a file that Kafka's configs do not show.
@@ -58,28 +56,11 @@ type heapSize struct{ option, size, where string }
 
 var heapSizeOption = regexp.MustCompile(`\A(-Xm[sx])(.*)`)
 
-// heapSizesOf returns the options of a container, in the order of the JVM's command line.
-func heapSizesOf(variables map[string]container.Variable) []heapSize {
-	var all []heapSize
-	for _, name := range jvmVariables() {
-		v := variables[name]
-		if name == "KAFKA_HEAP_OPTS" && v.Value == "" { // Kafka's script puts its own sizes here
-			all = nil
-		}
-		for option := range strings.FieldsSeq(v.Value) {
-			if m := heapSizeOption.FindStringSubmatch(strings.Trim(option, `"'`)); m != nil {
-				all = append(all, heapSize{option: m[1], size: m[2], where: place(v)})
-			}
-		}
-	}
-	return all
-}
-
 // strimziHeapRefusals checks the jvmOptions of a Kafka resource and of its brokers' node pools.
-func strimziHeapRefusals(name, text string, resource yaml.Node) []Refusal {
-	s := &strimzi{name: name}
+func strimziHeapRefusals(pools nodePools, resource yaml.Node) []Refusal {
+	s := &strimzi{name: pools.file}
 	var all []Refusal
-	specs := append(s.brokerPools(text, resource), s.get(resource, "spec", "kafka"))
+	specs := append(s.brokerPools(pools), s.get(resource, "spec", "kafka"))
 	for i := range specs {
 		var sizes []heapSize
 		for _, option := range []string{"-Xms", "-Xmx"} {

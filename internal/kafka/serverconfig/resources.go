@@ -25,9 +25,10 @@ type Resources struct {
 	JVMOptions    []string
 	JVMOptionsErr error
 
-	heapPercent float64 // of Memory; 0 unless Heap follows from that
-	largestHeap int64   // that heapPercent gives; 0 for any
-	ipv4Only    bool    // every broker's JVM has [IPv4OnlyOption]
+	heapPercent float64    // of Memory; 0 unless Heap follows from that
+	largestHeap int64      // that heapPercent gives; 0 for any
+	heapSizes   []heapSize // of a container, in the order of the JVM's command line
+	ipv4Only    bool       // every broker's JVM has [IPv4OnlyOption]
 }
 
 // Limit is one of [Resources]. The zero value means that the file does not state it.
@@ -134,11 +135,14 @@ func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
 	for _, name := range jvmVariables() {
 		v := variables[name]
 		all = append(all, v.Value)
-		if name == "KAFKA_HEAP_OPTS" && v.Value == "" { // Kafka's script puts its own -Xmx here
-			r.Heap = Limit{}
+		if name == "KAFKA_HEAP_OPTS" && v.Value == "" { // Kafka's script puts its own sizes here
+			r.Heap, r.heapSizes = Limit{}, nil
 		}
 		for option := range strings.FieldsSeq(v.Value) {
 			option = strings.Trim(option, `"'`)
+			if match := heapSizeOption.FindStringSubmatch(option); match != nil {
+				r.heapSizes = append(r.heapSizes, heapSize{option: match[1], size: match[2], where: place(v)})
+			}
 			if match := maxHeapOption.FindStringSubmatch(option); match != nil {
 				r.Heap = parseLimit(heapVariable(v, option, match[1]), "512m", units.RAMInBytes)
 			} else if value, found := strings.CutPrefix(option, "-XX:MaxRAMPercentage="); found {

@@ -63,12 +63,13 @@ func parseStrimzi(name, text string, o Options) (*File, error) {
 		return nil, err
 	}
 	s.read(resources[chosen])
+	pools := readPools(name, text, resources[chosen])
 	var tooLarge []Refusal
-	s.resources, tooLarge = strimziResources(name, text, resources[chosen])
+	s.resources, tooLarge = strimziResources(pools, resources[chosen])
 	s.Service = chosen
-	s.brokers = countReplicas(name, text, resources[chosen])
-	s.fields = strimziFields(name, text, resources[chosen])
-	s.refusals = slices.Concat(s.refusals, strimziHeapRefusals(name, text, resources[chosen]), tooLarge)
+	s.brokers = countReplicas(pools, resources[chosen])
+	s.fields = strimziFields(pools, text, resources[chosen])
+	s.refusals = slices.Concat(s.refusals, strimziHeapRefusals(pools, resources[chosen]), tooLarge)
 	return s.File, s.err
 }
 

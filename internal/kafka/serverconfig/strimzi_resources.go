@@ -25,12 +25,12 @@ const (
 
 var poolKind = regexp.MustCompile(`\bkind["']?:\s*["']?KafkaNodePool\b`)
 
-// strimziResources reads the limits of the brokers of a Kafka resource. text is the whole file, whose node pools may
-// have limits of their own. A problem stays in the limits, because it does not concern access.
-func strimziResources(name, text string, resource yaml.Node) (Resources, []Refusal) {
-	s := &strimzi{name: name}
+// strimziResources reads the limits of the brokers of a Kafka resource. Its node pools may have limits of their own.
+// A problem stays in the limits, because it does not concern access.
+func strimziResources(all nodePools, resource yaml.Node) (Resources, []Refusal) {
+	s := &strimzi{name: all.file, err: all.err}
 	kafka := s.get(resource, "spec", "kafka")
-	pools := s.brokerPools(text, resource)
+	pools := s.brokerPools(all)
 	if len(pools) == 0 {
 		pools = []yaml.Node{kafka}
 	}
@@ -59,9 +59,9 @@ func sameLimit(a, b Limit, differ error) Limit {
 	return a
 }
 
-// brokerPools returns the specs of those [strimzi.poolsOf] a Kafka resource that have brokers.
-func (s *strimzi) brokerPools(text string, resource yaml.Node) (specs []yaml.Node) {
-	for _, pool := range s.poolsOf(text, resource) {
+// brokerPools returns the specs of the pools that have brokers.
+func (s *strimzi) brokerPools(all nodePools) (specs []yaml.Node) {
+	for _, pool := range all.pools {
 		roles := s.get(*pool, "spec", "roles").Content
 		if onlyControllers := len(roles) == 1 && roles[0].Value == "controller"; !onlyControllers {
 			specs = append(specs, s.get(*pool, "spec"))
@@ -70,8 +70,17 @@ func (s *strimzi) brokerPools(text string, resource yaml.Node) (specs []yaml.Nod
 	return specs
 }
 
-// poolsOf returns the node pools that belong to a Kafka resource, or may because of a placeholder.
-func (s *strimzi) poolsOf(text string, resource yaml.Node) (pools []*yaml.Node) {
+// nodePools are the node pools that belong to a Kafka resource, or may because of a placeholder.
+type nodePools struct {
+	file  string
+	pools []*yaml.Node
+	err   error // why some may be missing; it may be about another cluster's pool
+}
+
+// readPools reads the node pools of a Kafka resource from the whole text of its file.
+func readPools(name, text string, resource yaml.Node) nodePools {
+	s := &strimzi{name: name}
+	var pools []*yaml.Node
 	cluster := s.get(resource, "metadata", "name").Value
 	for _, pool := range s.find(text, poolKind, "KafkaNodePool") {
 		label := s.get(*pool, "metadata", "labels", "strimzi.io/cluster").Value
@@ -79,7 +88,7 @@ func (s *strimzi) poolsOf(text string, resource yaml.Node) (pools []*yaml.Node) 
 			pools = append(pools, pool)
 		}
 	}
-	return pools
+	return nodePools{file: name, pools: pools, err: s.err}
 }
 
 // poolResources reads the spec of a node pool. It inherits each whole section that it lacks from spec.kafka.
