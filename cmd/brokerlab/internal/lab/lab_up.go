@@ -85,7 +85,7 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	needsSeed := false
 	if err == nil {
 		topo = labconfig.WithAdmin(topo)
-		needsSeed = reproduce.Wants(topo) || o.testPID != 0 && testlab.NeedsCredentials(topo)
+		needsSeed = reproduce.Wants(topo) || o.testPID != 0 && reproduce.HasOnlySCRAM(topo)
 	}
 	if needsSeed {
 		_, err = reproduce.Open(topo)

@@ -17,6 +17,17 @@ func LabEntries(lab *topology.Lab) (created, omitted []Entry, err error) {
 	return acls.created, acls.omitted, err
 }
 
+// AfterStep returns the ACLs that exist after a step of a scenario.
+func AfterStep(before []Entry, step *topology.Step) []Entry {
+	added, _ := listedEntries(step.AddACLs, nil) // the step itself reports an invalid ACL
+	removed, _ := listedEntries(step.RemoveACLs, nil)
+	if len(added)+len(removed) == 0 {
+		return before
+	}
+	isRemoved := setOf(Bindings(removed))
+	return slices.DeleteFunc(slices.Concat(before, added), func(e Entry) bool { return isRemoved[e.Binding] })
+}
+
 // labACLs are the ACLs of a lab file's lists, and then those of its files.
 type labACLs struct {
 	created, omitted []Entry

@@ -9,6 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -64,13 +65,10 @@ func checkedBroker(lab *topology.Lab) *topology.Node {
 // KafkaUsers. It is nil without such a file.
 func configFileOf(lab *topology.Lab) *serverconfig.Config {
 	n := checkedBroker(lab)
-	if n == nil || n.ConfigSource == nil {
+	if n == nil || labconfig.FileOf(n) == nil {
 		return nil
 	}
-	whole, hasFile := n.ConfigSource.File.(*serverconfig.File)
-	if !hasFile {
-		return nil
-	}
+	whole := labconfig.FileOf(n)
 	part := &serverconfig.File{Settings: map[string]serverconfig.Setting{}, Release: whole.Release}
 	for _, key := range []string{authorizerKey, kafkaversion.FromProtocol, kafkaversion.FromZooKeeper} {
 		if value, isOverridden := n.ConfigSource.Overrides[key]; isOverridden {

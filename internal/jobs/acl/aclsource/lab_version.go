@@ -2,7 +2,6 @@ package aclsource
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
@@ -91,16 +90,11 @@ func firstDecidingRange(lab *topology.Lab, created []Entry) *Entry {
 	setup := &Setup{Entries: created, ACLs: Bindings(created)}
 	found := setup.decidingRange()
 	for i := 0; found == nil && lab.Scenario != nil && i < len(lab.Scenario.Steps); i++ {
-		step := &lab.Scenario.Steps[i]
-		added, _ := listedEntries(step.AddACLs, nil) // the step itself reports an invalid ACL
-		removed, _ := listedEntries(step.RemoveACLs, nil)
-		if len(added)+len(removed) == 0 {
-			continue
+		if step := &lab.Scenario.Steps[i]; len(step.AddACLs)+len(step.RemoveACLs) > 0 {
+			setup.Entries = AfterStep(setup.Entries, step)
+			setup.ACLs = Bindings(setup.Entries)
+			found = setup.decidingRange()
 		}
-		isRemoved := setOf(Bindings(removed))
-		setup.Entries = slices.DeleteFunc(slices.Concat(setup.Entries, added), func(e Entry) bool { return isRemoved[e.Binding] })
-		setup.ACLs = Bindings(setup.Entries)
-		found = setup.decidingRange()
 	}
 	return found
 }

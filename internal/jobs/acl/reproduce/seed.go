@@ -33,13 +33,22 @@ func Wants(lab *topology.Lab) bool {
 		slices.ContainsFunc(lab.Users, func(u topology.User) bool { return u.Login != "" }) || needsSCRAM(lab)
 }
 
-// needsSCRAM reports whether a listener has SCRAM and no PLAIN, and is a config-file's or has clients in the scenario.
-func needsSCRAM(lab *topology.Lab) bool {
-	hasOnlySCRAM := func(n *topology.Node, l topology.Listener) bool {
+// HasOnlySCRAM reports whether the lab's users can log in on some listener only with SCRAM.
+func HasOnlySCRAM(lab *topology.Lab) bool {
+	return slices.ContainsFunc(lab.Nodes, func(n topology.Node) bool { return hasOnlySCRAM(&n, n.Listeners...) })
+}
+
+// hasOnlySCRAM reports whether one of these listeners of a node has SCRAM and no PLAIN.
+func hasOnlySCRAM(n *topology.Node, listeners ...topology.Listener) bool {
+	return slices.ContainsFunc(listeners, func(l topology.Listener) bool {
 		return strings.HasPrefix(l.Protocol, "SASL") && netlab.Mechanism(n, l) != "PLAIN"
-	}
+	})
+}
+
+// needsSCRAM reports whether such a listener is a config-file's, or has clients in the scenario.
+func needsSCRAM(lab *topology.Lab) bool {
 	isInConfigFile := slices.ContainsFunc(lab.Nodes, func(n topology.Node) bool {
-		return n.KafkaDefaults && slices.ContainsFunc(n.Listeners, func(l topology.Listener) bool { return hasOnlySCRAM(&n, l) })
+		return n.KafkaDefaults && hasOnlySCRAM(&n, n.Listeners...)
 	})
 	hasClients := lab.Scenario != nil && slices.ContainsFunc(lab.Scenario.Clients, func(c topology.Clients) bool {
 		return hasOnlySCRAM(lab.NodeNamed(c.Broker), c.Listener)

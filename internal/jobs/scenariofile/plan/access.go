@@ -32,9 +32,7 @@ func (p *Plan) Access(s *State, broker string) (*aclsource.Setup, error) {
 		return nil, err
 	}
 	for i := range s.steps {
-		removed := aclsource.Bindings(entriesOf(p.Steps[i].RemoveACLs))
-		setup.Entries = slices.DeleteFunc(append(setup.Entries, entriesOf(p.Steps[i].AddACLs)...),
-			func(e aclsource.Entry) bool { return slices.Contains(removed, e.Binding) })
+		setup.Entries = aclsource.AfterStep(setup.Entries, p.Steps[i].Step)
 	}
 	setup.ACLs = aclsource.Bindings(setup.Entries)
 	return setup, nil

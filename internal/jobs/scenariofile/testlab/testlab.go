@@ -129,19 +129,5 @@ func findReleases(lab *topology.Lab) error {
 	return nil
 }
 
-// NeedsCredentials reports whether the lab's users can log in on some listener only with SCRAM.
-func NeedsCredentials(lab *topology.Lab) bool {
-	for i := range lab.Nodes {
-		n := &lab.Nodes[i]
-		hasOnlySCRAM := func(l topology.Listener) bool {
-			return strings.HasPrefix(l.Protocol, "SASL") && netlab.Mechanism(n, l) != "PLAIN"
-		}
-		if slices.ContainsFunc(n.Listeners, hasOnlySCRAM) {
-			return true
-		}
-	}
-	return false
-}
-
 // Sweep removes the labs of tests that were killed together with their labs' owner processes.
 func Sweep(ctx context.Context) error { return testLabs.Remove(ctx, templab.Exited) }
