@@ -112,7 +112,7 @@ func (dir labDir) serverDefaults(lab *topology.Lab, n *topology.Node) map[string
 	}
 	plainJAAS := localize.PlainLogins(lab.Users)
 	for _, l := range endpoint.Listeners(n) {
-		prefix := "listener.name." + strings.ToLower(l.Name) + "."
+		prefix := serverconfig.Prefix(l.Name)
 		if l.Protocol == "SSL" {
 			config[prefix+"ssl.client.auth"] = cmp.Or(n.Config["ssl.client.auth"], clientAuth)
 		}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaagent"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab/internal/endpoint"
 	"github.com/brokerlab/brokerlab/netlab/internal/localize"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -253,7 +254,7 @@ func (c kafkaCluster) defaultConfig(n *topology.Node) map[string]string {
 		config["inter.broker.listener.name"] = brokersListener
 	}
 	for _, name := range []string{controllersListener, brokersListener} {
-		prefix := "listener.name." + strings.ToLower(name) + "."
+		prefix := serverconfig.Prefix(name)
 		config[prefix+"ssl.client.auth"] = "required"
 		config[prefix+"ssl.principal.mapping.rules"] = "DEFAULT"
 	}

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
@@ -154,7 +154,7 @@ func (f *fixture) describeLimits(ctx context.Context) []string {
 		l := &resp.Limits[i]
 		prefix := ""
 		if l.ListenerName != "" {
-			prefix = "listener.name." + strings.ToLower(l.ListenerName) + "."
+			prefix = serverconfig.Prefix(l.ListenerName)
 		}
 		limits = append(limits, fmt.Sprintf("%s%s=%d", prefix, l.Name, l.Value))
 	}

@@ -7,11 +7,12 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // labConnection says how a client connects to a lab's brokers.
@@ -45,7 +46,7 @@ func (l *labConnection) hint(err error) string {
 	case TimedOut(err):
 		return fmt.Sprintf("listener %s did not respond, probably because it is at a connection limit: even the inter-broker listener "+
 			"inherits max.connections as its own limit. Count its connections with brokerlab kernel show --lab %s. "+
-			"Then stop a client, or build the lab again with a higher listener.name.%s.max.connections", l.listener, l.name, strings.ToLower(l.listener))
+			"Then stop a client, or build the lab again with a higher %smax.connections", l.listener, l.name, serverconfig.Prefix(l.listener))
 	case refusedCredentials(err):
 		return fmt.Sprintf("--lab %s used listener %s %s", l.name, l.listener, l.credentials)
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET):

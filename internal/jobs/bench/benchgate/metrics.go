@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
@@ -41,7 +42,7 @@ func totals() []condition.Metric {
 		condition.Metric{Name: "limit", Names: []string{
 			noLimit, connbench.MaxConnections, connbench.MaxSSLConnections, connbench.MaxPerIP, connbench.MaxPerIP + ".overrides",
 			connbench.CreationRate, connbench.IPCreationRate,
-			"listener.name.*." + connbench.MaxConnections, "listener.name.*." + connbench.CreationRate,
+			serverconfig.Prefix("*") + connbench.MaxConnections, serverconfig.Prefix("*") + connbench.CreationRate,
 		}})
 }
 

@@ -2,7 +2,8 @@ package connbench
 
 import (
 	"context"
-	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // readListener finds the config that limits the target's listener, and who else uses that listener.
@@ -58,6 +59,6 @@ func (m *sizeMeter) limitKey(ctx context.Context) string {
 	case len(listeners) == 0:
 		return MaxConnections
 	default:
-		return "listener.name." + strings.ToLower(listeners[0]) + "." + MaxConnections
+		return serverconfig.Prefix(listeners[0]) + MaxConnections
 	}
 }
