@@ -117,6 +117,8 @@ type PropertyError struct {
 	Where string // where the key is set, such as "server.properties:12" or "--set"; "" if there is no location
 	Key   string
 	Err   error
+
+	storeFile string // the key or trust store that could not be loaded, if any
 }
 
 func (e *PropertyError) Error() string {

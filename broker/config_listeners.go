@@ -258,6 +258,7 @@ func (l *configLoader) loadTLS(listener string, protocol Protocol) *tls.Config {
 			name, cause = storeErr.Property, storeErr.Err
 			if storeErr.Location != "" {
 				l.addStoreProblem(name, listenerScope, listener, storeErr.Location+": "+cause.Error())
+				l.problems[len(l.problems)-1].storeFile = storeErr.Location
 				continue
 			}
 		}

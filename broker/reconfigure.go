@@ -291,13 +291,9 @@ func (l *configLoader) reloadTLS(c *ListenerConfig, p listenerProperties) (*tls.
 	}
 	config := l.loadTLS(c.Name, c.Protocol)
 	storeTypes := map[string]string{p.KeystoreLocation: p.KeystoreType, p.TruststoreLocation: p.TruststoreType}
-	// A problem with a store's file starts with the file's location. Reword it as Kafka does.
 	for _, problem := range l.problems {
-		text := problem.Err.Error()
-		for location, storeType := range storeTypes {
-			if location != "" && strings.HasPrefix(text, location+": ") {
-				return nil, fmt.Errorf("Failed to load %s SSL keystore %s", storeType, text) //nolint:staticcheck // the message is Kafka's, with its capital letter
-			}
+		if problem.storeFile != "" {
+			return nil, fmt.Errorf("Failed to load %s SSL keystore %w", storeTypes[problem.storeFile], problem.Err) //nolint:staticcheck // the message is Kafka's, with its capital letter
 		}
 	}
 	return config, l.singleLineError()

@@ -49,6 +49,10 @@ func (r *resolver) resolveConfig(path string, fileNode FileNode, node *Node) {
 	}
 }
 
+// GiveUnderConfig is the advice for a value that a config-file does not reveal. A command that writes the lab file
+// replaces it with its own.
+const GiveUnderConfig = "give it under config"
+
 // readConfigFile reads a node's "config-file" into node.Config. It also accepts a UTF-16 file, which Kafka itself
 // cannot read, and an empty file. It takes no values from this process's environment. A broker config whose value the
 // file does not reveal is an error, unless the node's "config" key sets it or the lab has its own.
@@ -96,8 +100,8 @@ func (r *resolver) readConfigFile(fileNode FileNode, node *Node) error {
 			node.ConfigSource.FileValues[key] = node.Config[key]
 			node.ConfigSource.Places[key] = setting.Where
 		} else if !overridden && serverconfig.IsBrokerKey(key) {
-			unknownValues = append(unknownValues, fmt.Errorf("%s: %s: the value is not known: %s; give it under config",
-				setting.Where, key, setting.Unknown))
+			unknownValues = append(unknownValues, fmt.Errorf("%s: %s: the value is not known: %s; %s",
+				setting.Where, key, setting.Unknown, GiveUnderConfig))
 		}
 	}
 	return errors.Join(unknownValues...)

@@ -33,6 +33,9 @@ func (r *run) explain(j *judgement, found cause.Findings) {
 	r.describeProblems(j.problems)
 }
 
+// OtherFinding begins each line of a result's message that has a finding which is not the cause.
+const OtherFinding = "also: "
+
 // reportCauses gives a step that did not pass the findings that explain it. It returns the texts of the others.
 func (r *run) reportCauses(found []verdict.Finding) (others []string) {
 	failure := verdict.Failure{Plan: r.plan, Groups: r.groups(), Checks: r.step.unmetChecks()}
@@ -43,7 +46,7 @@ func (r *run) reportCauses(found []verdict.Finding) (others []string) {
 	selected, observed := failure.SelectCauses(found)
 	r.step.CauseDetails = selected
 	for _, c := range observed {
-		others = append(others, "also: "+c.Text)
+		others = append(others, OtherFinding+c.Text)
 	}
 	return firstLines(others, "findings")
 }

@@ -110,11 +110,11 @@ func addMessage(text *strings.Builder, result *scenariofile.Result) {
 	}
 	for line := range strings.Lines(report.Clean(result.Message)) {
 		line = strings.TrimRight(line, "\n")
-		switch finding, isFinding := strings.CutPrefix(line, "also: "); {
+		switch finding, isFinding := strings.CutPrefix(line, scenariofile.OtherFinding); {
 		case slices.Contains(causes, line):
 			text.WriteString(textfmt.Hanging("  cause: ", line))
 		case isFinding:
-			text.WriteString(textfmt.Hanging("  also: ", finding))
+			text.WriteString(textfmt.Hanging("  "+scenariofile.OtherFinding, finding))
 		default:
 			text.WriteString("  " + line + "\n")
 		}

@@ -138,7 +138,7 @@ func (d *draft) shownPath() string {
 func (d *draft) load() (*topology.Lab, error) {
 	lab, err := topology.Parse(d.shownPath(), d.text())
 	if problems, isInvalid := errors.AsType[topology.InvalidError](err); isInvalid {
-		return nil, errors.New(strings.ReplaceAll(problems[0].Text, "give it under config", "give it with --set"))
+		return nil, errors.New(strings.ReplaceAll(problems[0].Text, topology.GiveUnderConfig, "give it with --set"))
 	}
 	return lab, err
 }
