@@ -16,7 +16,8 @@ func TestLastOutcomeIsThatOfTheLastError(t *testing.T) {
 		{fleet.Tally{}, fleet.Refused},
 		{fleet.Tally{LastError: "MESSAGE_TOO_LARGE"}, ""},
 	} {
-		if total.Extend(&period.tally); total.LastOutcome != period.want {
+		total.Extend(&period.tally)
+		if total.LastOutcome != period.want {
 			t.Errorf("LastOutcome after period %d = %q, want %q", i, total.LastOutcome, period.want)
 		}
 	}

@@ -192,7 +192,8 @@ func latencyOfSteps(r *connbench.Result, m *condition.Metric) condition.Observat
 	var seconds []float64
 	for i := range r.Steps {
 		s := &r.Steps[i]
-		l, recorded := map[condition.Family]*report.Latency{condition.Connect: &s.Connect, condition.Handshake: s.TLS}[m.Family]
+		byFamily := map[condition.Family]*report.Latency{condition.Connect: &s.Connect, condition.Handshake: s.TLS}
+		l, recorded := byFamily[m.Family]
 		if !recorded || s.Failed > 0 {
 			return condition.Unavailable(notRecorded)
 		}
