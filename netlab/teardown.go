@@ -30,10 +30,12 @@ func (dir labDir) teardown(ctx context.Context) error {
 		if entry.Do != journalCgroup {
 			continue
 		}
-		groups = append(groups, cgroup(entry.Path))
-		if err := cgroup(entry.Path).kill(ctx); err != nil {
+		group := cgroup(entry.Path)
+		err = group.kill(ctx)
+		if err != nil {
 			return err
 		}
+		groups = append(groups, group)
 	}
 	dir.deleteLinks()
 	err = dir.unmount()

@@ -77,7 +77,7 @@ const (
 	Mismatches        Family = "mismatches"
 )
 
-// Traits is a set of facts about a metric. The runner tests for a trait instead of listing metrics.
+// Traits is a set of facts about a metric. A rule that concerns several metrics tests for a trait.
 type Traits uint
 
 // The traits.

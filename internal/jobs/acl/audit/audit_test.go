@@ -362,11 +362,11 @@ func TestLintSuggestsAReplacementHost(t *testing.T) {
 	} {
 		b := acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Name: "t", Kind: acl.Literal}, Principal: "User:a", Host: host, Operation: acl.Read, Permission: acl.Allow}
 		var got []string
-		for _, f := range lint44([]acl.Binding{b}, false, nil) {
+		for _, f := range Lint([]acl.Binding{b}, LintOptions{}) {
 			got = append(got, string(f.Code)+": "+f.Instead)
 		}
 		if strings.Join(got, "; ") != want {
-			t.Errorf("lint44(%q) = %q, want %q", host, got, want)
+			t.Errorf("Lint(%q) = %q, want %q", host, got, want)
 		}
 	}
 }
@@ -419,11 +419,11 @@ func TestLintFindsACLsWithoutEffect(t *testing.T) {
 		}
 		var got []string
 		const dualStack = false
-		for _, f := range lint44(acls, dualStack, nil) {
+		for _, f := range Lint(acls, LintOptions{DualStack: dualStack}) {
 			got = append(got, fmt.Sprintf("%d %s", f.Rule, f.Code))
 		}
 		if strings.Join(got, "; ") != test.want {
-			t.Errorf("lint44(%s) = %q, want %q", test.acls, got, test.want)
+			t.Errorf("Lint(%s) = %q, want %q", test.acls, got, test.want)
 		}
 	}
 }
@@ -437,7 +437,7 @@ func TestRemovingAnACLThatLintFindsRedundantChangesNoDecision(t *testing.T) {
 		// with AllowEveryone, even a redundant ACL can matter, because it turns off that default
 		p.AllowEveryone = false
 		const dualStack = true
-		for _, f := range lint44(p.Rules, dualStack, nil) {
+		for _, f := range Lint(p.Rules, LintOptions{DualStack: dualStack}) {
 			if f.Code != Hidden && f.Code != NoEffect && f.Code != Duplicate {
 				continue
 			}
@@ -466,7 +466,7 @@ func TestLintFoldAndDiffHandleAHundredThousandACLs(t *testing.T) {
 		})
 	}
 	for name, do := range map[string]func() error{
-		"lint": func() error { lint44(acls, true, nil); return nil },
+		"lint": func() error { Lint(acls, LintOptions{DualStack: true}); return nil },
 		"fold": func() error { _, _, err := Fold(acls, nil); return err },
 		"diff": func() error { _, err := Diff(&Policy{}, &Policy{Rules: acls}, nil); return err },
 	} {
@@ -476,8 +476,4 @@ func TestLintFoldAndDiffHandleAHundredThousandACLs(t *testing.T) {
 		}
 		t.Logf("%s: %v", name, time.Since(start))
 	}
-}
-
-func lint44(acls []acl.Binding, dualStack bool, progress func(done, total int)) []Finding {
-	return Lint(acls, LintOptions{DualStack: dualStack, Progress: progress})
 }

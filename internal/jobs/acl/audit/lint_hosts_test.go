@@ -66,7 +66,7 @@ func TestTheHostsThatLintProposesAllowEveryClientThatWasAllowed(t *testing.T) {
 	followed := map[Code]int{}
 	for seed := range uint64(300) {
 		acls := generator{rand.New(rand.NewPCG(seed, 7))}.hostsOfOneACL()
-		for _, f := range lint44(acls, true, nil) {
+		for _, f := range Lint(acls, LintOptions{DualStack: true}) {
 			for _, hosts := range proposedHosts(f.Instead) {
 				followed[f.Code]++
 				changes, err := Diff(&Policy{Rules: acls}, &Policy{Rules: followAdvice(acls, f, hosts)}, nil)
