@@ -159,7 +159,13 @@ func TestProxyClosesAConnectionAfterLosingItsBatchWithoutProducerID(t *testing.T
 		t.Errorf("Kafka got %d requests, want 2: none behind the lost ones", n)
 	}
 	k.dropResponses.Store(false)
-	if code := roundTrip[*kmsg.ProduceResponse](login(t, k.proxy, "alice"), req).Topics[0].Partitions[0].ErrorCode; code != 0 {
+	// If the response to the proxy's own Metadata request was dropped too, it has no leader until it has reconnected.
+	var code int16
+	testenv.Eventually(t, "the proxy has a leader", func() bool {
+		code = roundTrip[*kmsg.ProduceResponse](login(t, k.proxy, "alice"), req).Topics[0].Partitions[0].ErrorCode
+		return code != kerr.NotLeaderForPartition.Code
+	})
+	if code != 0 {
 		t.Errorf("the retry on a new connection = error %d, want 0", code)
 	}
 }
