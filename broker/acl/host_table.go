@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"iter"
 	"net/netip"
 	"slices"
 
@@ -51,7 +52,7 @@ func parseHost(text string) parsedHost {
 // address is stored as a range of one address, unless it is a zonedHost.
 type hostTable struct {
 	rangeList  []rangeMasks
-	rangeTable *layeredTable
+	rangeTable rangeTable
 	zoned      map[netip.Addr]permissionMasks
 	// duplicates counts the additional ACLs that differ from an earlier ACL only in how the range is spelled, such as
 	// 10.0.0.5/8 after 10.0.0.0/8. Such ACLs share one mask bit, which must stay set until the last of them is removed.
@@ -97,20 +98,13 @@ func (t *hostTable) removeNonCanonical(key aclKey, host parsedHost) {
 
 // rangesContaining returns the ranges in the table that contain an address.
 func (t *hostTable) rangesContaining(a netip.Addr) []netip.Prefix {
+	if t.rangeTable != nil {
+		return t.rangeTable.rangesContaining(a)
+	}
 	var found []netip.Prefix
 	for _, entry := range t.rangeList {
 		if entry.prefix.Contains(a) {
 			found = append(found, entry.prefix)
-		}
-	}
-	if t.rangeTable == nil || !a.IsValid() {
-		return found
-	}
-	for _, layer := range t.rangeTable.layers {
-		for p := range layer.Supernets(netip.PrefixFrom(a, a.BitLen())) {
-			if !slices.Contains(found, p) {
-				found = append(found, p)
-			}
 		}
 	}
 	return found
@@ -173,7 +167,7 @@ func (t *hostTable) add(host parsedHost, masks permissionMasks) {
 		t.rangeList = append(t.rangeList, rangeMasks{host.prefix, masks})
 		return
 	}
-	t.rangeTable = &layeredTable{}
+	t.rangeTable = newRangeTable()
 	for _, entry := range t.rangeList {
 		t.rangeTable.add(entry.prefix, entry.masks)
 	}
@@ -226,6 +220,21 @@ func (t *hostTable) remove(host parsedHost, masks permissionMasks) []staleRange 
 	return nil
 }
 
+// rangeTable is a [layeredTable]. The interface hides the generic type [bart.Table], which Go would compile again in
+// each package that can reach it through a field or an inlined function.
+type rangeTable interface {
+	masksFor(a netip.Addr) permissionMasks
+	exactMasks(p netip.Prefix) permissionMasks
+	rangesContaining(a netip.Addr) []netip.Prefix
+	add(p netip.Prefix, masks permissionMasks)
+	remove(p netip.Prefix, masks permissionMasks) []staleRange
+}
+
+// newRangeTable returns an empty table. Inlining it would show the table's type to other packages.
+//
+//go:noinline
+func newRangeTable() rangeTable { return &layeredTable{} }
+
 // layeredTable finds the masks of all ranges that contain an address, with one longest-prefix lookup per layer. Within
 // a layer, each range also stores the masks of the wider ranges that contain it, so the longest match has the masks of
 // all matches. Adding a range therefore updates its subranges. To bound that work, a range with more than
@@ -268,6 +277,22 @@ func (t *layeredTable) exactMasks(p netip.Prefix) permissionMasks {
 		masks = masks.union(n.exact)
 	}
 	return masks
+}
+
+// rangesContaining returns the ranges of all layers that contain an address.
+func (t *layeredTable) rangesContaining(a netip.Addr) []netip.Prefix {
+	if !a.IsValid() {
+		return nil
+	}
+	var found []netip.Prefix
+	for _, layer := range t.layers {
+		for p := range layer.Supernets(netip.PrefixFrom(a, a.BitLen())) {
+			if !slices.Contains(found, p) {
+				found = append(found, p)
+			}
+		}
+	}
+	return found
 }
 
 // add adds masks to the range p in the first layer in which p has at most [maxSubranges] subranges, or else in a new
@@ -316,10 +341,16 @@ func addToLayer(layer *bart.Table[rangeNode], prefix netip.Prefix, masks permiss
 // staleRange is a range from which an ACL was removed. Its subranges in the layer may still have that ACL's bit in
 // their effective masks.
 type staleRange struct {
-	layer  *bart.Table[rangeNode]
+	layer  staleLayer
 	prefix netip.Prefix
 	// effective holds the masks that the subranges should now inherit.
 	effective permissionMasks
+}
+
+// staleLayer is the layer of a [staleRange]. Like [rangeTable], it hides the layer's type from other packages.
+type staleLayer interface {
+	Subnets(p netip.Prefix) iter.Seq2[netip.Prefix, rangeNode]
+	Insert(p netip.Prefix, node rangeNode)
 }
 
 // remove removes masks from a range in every layer. It does not update the subranges that inherited the masks, but
