@@ -118,7 +118,7 @@ func TestAHeapThatDoesNotFitGetsAMemoryAndAHeapThatDo(t *testing.T) {
 		t.Logf("heap %s in %s: proposal %d %s", heap, memory, z.Proposal, z.NoProposal)
 		return z
 	}
-	z := size(2, "1Gi", "768Mi")
+	z := size(2, "1GiB", "768Mi")
 	if z.Target.MaxHeapBytes != 1<<30 || z.MemoryBytes != 768<<20 {
 		t.Fatalf("result = %+v, want the sizes of the flags", z)
 	}

@@ -5,12 +5,11 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
-	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
 // Limits of a client group.
@@ -276,11 +275,7 @@ func (r *resolver) resolveClientBehaviour(path string, f *FileClients, group *Cl
 
 // parseRecordSize parses a size such as 512 or 4KiB, and returns it in bytes. A number without a unit means bytes.
 func (r *resolver) parseRecordSize(path, text string) int {
-	size := text
-	if _, err := strconv.Atoi(text); err == nil {
-		size += "B"
-	}
-	n, err := condition.Bytes.Parse(size)
+	n, err := textfmt.ParseBytes(text)
 	if err != nil || n < 1 || n > maxRecordSize {
 		r.errorAt(path, "invalid record-size %.100q: want 1 to 16MiB (examples: 512, 4KiB)", text)
 	}

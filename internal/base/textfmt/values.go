@@ -2,7 +2,6 @@ package textfmt
 
 import (
 	"fmt"
-	"math/bits"
 	"net/netip"
 	"regexp"
 	"strconv"
@@ -10,8 +9,6 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
-
-	"github.com/dustin/go-humanize"
 )
 
 // Unknown is printed for what a broker does not know.
@@ -104,15 +101,6 @@ func Time(millis int64) string {
 		return Unknown
 	}
 	return time.UnixMilli(millis).UTC().Format("2006-01-02T15:04:05Z")
-}
-
-// Bytes formats a size in binary units, from 1 KiB up with one decimal.
-func Bytes(n uint64) string {
-	if n < humanize.KiByte {
-		return humanize.IBytes(n)
-	}
-	whole := n >> ((bits.Len64(n) - 1) / 10 * 10)
-	return humanize.IBytesN(n, len(strconv.FormatUint(whole, 10))+1)
 }
 
 // ShownName escapes a name that a client chose, as [Printable] does. It quotes the name instead if it is "-", which

@@ -2,8 +2,8 @@ package serverconfig
 
 import (
 	"fmt"
-	"strconv"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
@@ -30,7 +30,7 @@ func (f *File) heap() Setting {
 	if r.heapPercent > 0 && r.Heap != (Limit{}) {
 		return Setting{Value: fmt.Sprint(r.heapPercent, "%"), Where: f.Name}
 	}
-	return f.limitSetting(r.Heap, exactSize(r.Heap.Value))
+	return f.limitSetting(r.Heap, textfmt.JavaBytes(r.Heap.Value))
 }
 
 func (f *File) limitSetting(l Limit, text string) Setting {
@@ -41,14 +41,4 @@ func (f *File) limitSetting(l Limit, text string) Setting {
 		return Setting{}
 	}
 	return Setting{Value: text, Where: l.Source, FromDotEnv: l.fromDotEnv, Template: l.template}
-}
-
-// exactSize formats bytes as -Xmx takes them, in the largest unit that loses nothing.
-func exactSize(bytes int64) string {
-	units := []string{"", "k", "m", "g"}
-	for len(units) > 1 && bytes%1024 == 0 {
-		bytes /= 1024
-		units = units[1:]
-	}
-	return strconv.FormatInt(bytes, 10) + units[0]
 }

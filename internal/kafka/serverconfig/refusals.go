@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 // Refusal is a fault of a file that Kafka's configs do not show.
@@ -100,7 +102,7 @@ func (r *Resources) refusals() []Refusal {
 		return nil
 	}
 	why := fmt.Sprintf("the broker would be killed when its heap fills: %s is not below the memory limit of %s (%s)",
-		exactSize(r.Heap.Value), exactSize(r.Memory.Value), r.Memory.Source)
+		textfmt.JavaBytes(r.Heap.Value), textfmt.JavaBytes(r.Memory.Value), r.Memory.Source)
 	return []Refusal{{Key: HeapKey, Where: r.Heap.Source, Why: why}}
 }
 

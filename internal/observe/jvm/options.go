@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 // memoryOption matches sizes, switches and numbers. Options with other values can hold paths, commands and secrets.
@@ -23,7 +23,7 @@ func maxHeapOption(options []string) int64 {
 		if match == nil {
 			continue
 		}
-		size, _ := kafkahome.ParseHeap(match[1]) // 0 for a hexadecimal size, which the counters give
+		size, _ := textfmt.ParseBytes(match[1]) // 0 for a hexadecimal size, which the counters give
 		return size
 	}
 	return 0

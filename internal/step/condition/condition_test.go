@@ -93,7 +93,7 @@ func TestInvalidConditionsAreRefusedWithARemedy(t *testing.T) {
 		"connected<NaN":             "invalid count",
 		"connected>1 && failed=0":   "invalid count",
 		"broker.rss<512":            "invalid size",
-		"broker.rss<512MB":          "the units are",
+		"broker.rss<512Mbit":        "invalid size",
 		"rate<Inf":                  "invalid rate",
 		"limit=max.conections":      "did you mean max.connections?",
 		"limit>max.connections":     "compare it with = or !=",

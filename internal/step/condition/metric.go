@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 // Unit is the kind of value that a metric has.
@@ -243,20 +245,17 @@ func (u Unit) Parse(text string) (float64, error) {
 		}
 		return d.Seconds(), nil
 	}
+	if u == Bytes {
+		return parseSize(text)
+	}
 	factors, what := map[string]float64{"": 1}, "count %q (example: 1500)"
 	switch u {
-	case Bytes:
-		factors = map[string]float64{
-			"b": 1, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
-			"ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30, "ti": 1 << 40,
-		}
-		what = "size %q (the units are B, KiB, MiB, GiB and TiB, or Ki, Mi, Gi and Ti; example: 512MiB)"
 	case PerSecond:
 		factors, what = map[string]float64{"": 1, "/s": 1}, "rate %q (examples: 200, 200/s)"
 	case Share:
 		factors = map[string]float64{"%": 1}
 		what = "share %q (from 0%% to 100%%; example: 0.5%%)"
-	case Count, Duration:
+	case Count, Duration, Bytes:
 	}
 	if m := quantity.FindStringSubmatch(text); len(m) > 2 && (u != Count || !strings.Contains(m[1], ".")) {
 		n, err := strconv.ParseFloat(m[1], 64)
@@ -266,6 +265,15 @@ func (u Unit) Parse(text string) (float64, error) {
 		}
 	}
 	return 0, fmt.Errorf("invalid "+what, text)
+}
+
+// parseSize reads a size with its unit. Without one, broker.rss>512 would pass for any broker.
+func parseSize(text string) (float64, error) {
+	if _, err := strconv.ParseFloat(text, 64); err == nil {
+		return 0, fmt.Errorf("invalid size %q: add a unit (examples: 512MiB, 512B)", text)
+	}
+	size, err := textfmt.ParseBytes(text)
+	return float64(size), err
 }
 
 // format prints v with so many significant digits. Whole numbers are never rounded.

@@ -325,7 +325,7 @@ func progressText(state *connbench.Live) string {
 		text += fmt.Sprintf(", %d failed", state.Failed)
 	}
 	if state.Memory > 0 {
-		text += fmt.Sprintf(", the target uses %s and %.1f cores", connbench.FormatSize(float64(state.Memory)), max(0, state.Cores))
+		text += fmt.Sprintf(", the target uses %s and %.1f cores", textfmt.Bytes(state.Memory), max(0, state.Cores))
 	}
 	return text + fmt.Sprintf(", %.0f s", state.Elapsed.Seconds())
 }

@@ -36,7 +36,7 @@ func (o *benchProducts) addFlags(c *cobra.Command) {
 		"start this `PRODUCT` in a temporary lab: brokerlab, kafka, kafka:VERSION, kafka:DIR or kafka:FILE.tgz; may be repeated")
 	f.StringArrayVar(&o.configs, "set", nil, "in a temporary lab: set a broker config, as `KEY=VALUE`; repeat a key to compare its values")
 	f.StringArrayVar(&o.heaps, "heap", nil,
-		"with --target kafka: the `SIZE` of its heap, such as 512m (default: KAFKA_HEAP_OPTS, or 1g); repeat it to compare sizes")
+		"with --target kafka: the `SIZE` of its heap, such as 512m or 1GiB (default: KAFKA_HEAP_OPTS, or 1g); repeat it to compare sizes")
 }
 
 // products parses the values of --target, and caches the result. It rejects duplicates.
@@ -59,27 +59,32 @@ func (o *benchProducts) products() ([]stage.Product, error) {
 	return products, nil
 }
 
-// checkHeaps refuses a --heap that is invalid, or that would not be the heap of any of products.
-func (o *benchProducts) checkHeaps(products []stage.Product) error {
+// heapSizes returns the values of --heap in bytes. It refuses one that is invalid, or that would not be the heap of any
+// of products.
+func (o *benchProducts) heapSizes(products []stage.Product) ([]int64, error) {
+	const minHeap = 2 << 20 // the JVM refuses a smaller heap
 	var sizes []int64
 	for _, text := range o.heaps {
-		size, err := kafkahome.ParseHeap(text)
+		size, err := textfmt.ParseBytes(text)
 		if err != nil {
-			return cli.NotRun(fmt.Errorf("--heap: %w", err))
+			return nil, cli.NotRun(fmt.Errorf("--heap: %w", err))
+		}
+		if size < minHeap {
+			return nil, cli.Usage(fmt.Sprintf("--heap %q is %d bytes, and Java needs at least 2m (example: 512m)", text, size))
 		}
 		if slices.Contains(sizes, size) {
-			return cli.Usage(fmt.Sprintf("--heap %s is given twice: name each size once", text))
+			return nil, cli.Usage(fmt.Sprintf("--heap %s is given twice: name each size once", text))
 		}
 		sizes = append(sizes, size)
 	}
 	switch variable := kafkahome.HeapOverride(os.Getenv); {
 	case len(sizes) == 0:
 	case !slices.ContainsFunc(products, stage.Product.IsKafka):
-		return cli.Usage("--heap needs --target kafka: it sizes the JVM that this command starts")
+		return nil, cli.Usage("--heap needs --target kafka: it sizes the JVM that this command starts")
 	case variable != "":
-		return cli.Usage(variable + " has a heap size, which would replace --heap: remove one of them")
+		return nil, cli.Usage(variable + " has a heap size, which would replace --heap: remove one of them")
 	}
-	return nil
+	return sizes, nil
 }
 
 // checkConfigs prints the warnings about --set, and refuses what a product would refuse, before anything is measured.
@@ -127,20 +132,20 @@ func (o *benchProducts) combine() ([]benchlab.Variant, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = o.checkHeaps(products)
+	sizes, err := o.heapSizes(products)
 	if err != nil {
 		return nil, err
 	}
 	var all []benchlab.Variant
 	for i, p := range products {
-		heaps := []string{""}
-		if p.IsKafka() && len(o.heaps) > 0 {
-			heaps = o.heaps
+		heaps, heapNames := []int64{0}, []string{""}
+		if p.IsKafka() && len(sizes) > 0 {
+			heaps, heapNames = sizes, o.heaps
 		}
-		for _, heap := range heaps {
+		for j, heap := range heaps {
 			for _, run := range set.Runs() {
 				all = append(all, benchlab.Variant{
-					Name: o.variantName(i, heap, run.Label), Product: p, Configs: run.Configs.Map(), Heap: heap, Base: o.base,
+					Name: o.variantName(i, heapNames[j], run.Label), Product: p, Configs: run.Configs.Map(), Heap: heap, Base: o.base,
 				})
 			}
 		}
@@ -181,7 +186,8 @@ func (o *benchProducts) checkUnused() error {
 	case len(o.configs) > 0:
 		return cli.Usage("--set needs --target: it does not change a running broker")
 	}
-	return o.checkHeaps(nil)
+	_, err := o.heapSizes(nil)
+	return err
 }
 
 // runProducts measures variants one after another and lays them side by side.

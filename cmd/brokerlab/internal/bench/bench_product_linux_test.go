@@ -65,11 +65,26 @@ func TestEachHeapAndEachValueOfAConfigIsSavedInAFileOfItsOwn(t *testing.T) {
 	}
 }
 
+func TestAHeapIsReadAsEveryOtherSize(t *testing.T) {
+	o := parseProducts(t, "--target kafka --heap 1GiB --heap 1.5g --heap 384Mi --heap 512m --heap 2048k")
+	all, err := o.combine()
+	var got []int64
+	for _, v := range all {
+		got = append(got, v.Heap)
+	}
+	if want := []int64{1 << 30, 3 << 29, 384 << 20, 512 << 20, 2 << 20}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("heaps = %d, %v, want %d", got, err, want)
+	}
+}
+
 func TestAHeapThatWouldNotBeMeasuredIsRefused(t *testing.T) {
 	for line, kafkaOpts := range map[string]string{
 		"--heap 512m":                           "",
 		"--target brokerlab --heap 512m":        "",
-		"--target kafka --heap 512MB":           "",
+		"--target kafka --heap 512Mbit":         "",
+		"--target kafka --heap 512":             "",
+		"--target kafka --heap 1m":              "",
+		"--target kafka --heap 0g":              "",
 		"--target kafka --heap=":                "",
 		"--target kafka --heap 1g --heap 1024m": "",
 		"--target kafka --heap 512m":            "-Da=b -Xmx2g",

@@ -71,7 +71,7 @@ func (o *benchOptions) checkFileMemory(result *connbench.Result) error {
 		if s.Resident > limit.Value {
 			return cli.NotRun(fmt.Errorf("the result does not hold for %s: at %d connections the broker used %s, "+
 				"more than its %s. Raise that limit, or lower the heap or --max",
-				o.properties, s.Connections, connbench.FormatSize(float64(s.Resident)), limit))
+				o.properties, s.Connections, textfmt.Bytes(s.Resident), limit))
 		}
 	}
 	return nil

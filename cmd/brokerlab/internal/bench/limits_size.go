@@ -17,6 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchlab"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
@@ -121,7 +122,7 @@ is inconclusive.`,
 
 func (o *limitsSizeOptions) parseSizes() (err error) {
 	if o.memory != "" {
-		if o.memoryBytes, err = connbench.ParseSize(o.memory); err != nil {
+		if o.memoryBytes, err = textfmt.ParseBytes(o.memory); err != nil {
 			return cli.Usage("--memory: " + err.Error())
 		}
 		if o.memoryBytes < 1<<20 {
@@ -129,9 +130,9 @@ func (o *limitsSizeOptions) parseSizes() (err error) {
 		}
 	}
 	if o.recordSize != "" {
-		o.recordBytes, err = connbench.ParseSize(o.recordSize)
-		if err != nil || o.recordBytes > math.MaxInt32 {
-			return cli.Usage(fmt.Sprintf("invalid --record-size %q: want a size below 2GiB, such as 100KiB",
+		o.recordBytes, err = textfmt.ParseBytes(o.recordSize)
+		if err != nil || o.recordBytes < 1 || o.recordBytes > math.MaxInt32 {
+			return cli.Usage(fmt.Sprintf("invalid --record-size %q: want a size from 1B to below 2GiB, such as 100KiB",
 				o.recordSize))
 		}
 	}

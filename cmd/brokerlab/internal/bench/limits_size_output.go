@@ -203,7 +203,7 @@ func (z namedSize) limitRows() [][]string {
 	for _, l := range z.Limits {
 		load := "is idle"
 		if l.RequestBytes > 0 {
-			load = "sends " + connbench.FormatSize(float64(l.RequestBytes))
+			load = "sends " + textfmt.Bytes(l.RequestBytes)
 		}
 		rows = append(rows, []string{load, countText(l.Connections), l.LimitedBy})
 	}
@@ -216,7 +216,7 @@ func (z namedSize) target() string {
 	}
 	parts := []string{z.Name, z.Target.Protocol + " at " + strings.Join(z.Target.Servers, ", "), z.Target.Processes()}
 	if z.Target.MaxHeap > 0 {
-		parts = append(parts, "heap "+connbench.FormatSize(float64(z.Target.MaxHeap)))
+		parts = append(parts, "heap "+textfmt.Bytes(z.Target.MaxHeap))
 	}
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; ")
 }

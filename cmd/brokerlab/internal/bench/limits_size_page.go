@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
-	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -122,9 +122,9 @@ func (z namedSize) costRows() [][]string {
 	if len(z.Kinds) == 0 {
 		return nil
 	}
-	rows := [][]string{{"WHAT", "RESIDENT MEMORY"}, {"the idle broker", connbench.FormatSize(float64(z.Base.Resident))}}
+	rows := [][]string{{"WHAT", "RESIDENT MEMORY"}, {"the idle broker", textfmt.Bytes(z.Base.Resident)}}
 	if z.Base.Heap != nil {
-		rows = [][]string{{"WHAT", "LIVE HEAP"}, {"the idle broker", connbench.FormatSize(float64(*z.Base.Heap))}}
+		rows = [][]string{{"WHAT", "LIVE HEAP"}, {"the idle broker", textfmt.Bytes(*z.Base.Heap)}}
 	}
 	for _, k := range z.Kinds {
 		if k.Heap != nil {
@@ -133,7 +133,7 @@ func (z namedSize) costRows() [][]string {
 		if k.Kind == "active" { // it sends no records
 			k.Kind = "sends Metadata"
 		}
-		rows = append(rows, []string{"a connection, " + k.Kind, connbench.FormatSize(k.Bytes)})
+		rows = append(rows, []string{"a connection, " + k.Kind, textfmt.Bytes(k.Bytes)})
 	}
 	return rows
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/machine"
-	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
@@ -34,7 +34,7 @@ type statedLimit struct {
 }
 
 func (l statedLimit) String() string {
-	value := connbench.FormatSize(float64(l.Value))
+	value := textfmt.Bytes(l.Value)
 	if l.Name == statedDescriptors {
 		value = countText(int(l.Value))
 	}
@@ -119,6 +119,6 @@ func (o *brokerFile) useFileHeap(products *benchProducts, r serverconfig.Resourc
 		return fmt.Errorf("%s of this shell has a heap size, which would replace that of %s: remove it",
 			variable, o.properties)
 	}
-	products.heaps = []string{fmt.Sprintf("%dk", heap.Value>>10)}
+	products.heaps = []string{textfmt.JavaBytes(heap.Value)}
 	return o.useFileLimit(statedHeap, heap, "Give --heap")
 }

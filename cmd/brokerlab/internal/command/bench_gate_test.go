@@ -26,6 +26,8 @@ func TestAGatedBenchSetsItsExitStatusAndAlwaysReplacesTheJUnitFile(t *testing.T)
 		said, junit string
 	}{
 		{[]string{"--compare", savedBench, "--assert", "limit=40"}, 0, "1 passed, 0 failed", `errors="0" failures="0"`},
+		{[]string{"--compare", savedBench, "--assert", "limit=40", "--assert", "broker.rss < 512m"}, 0, "2 passed", `errors="0" failures="0"`},
+		{[]string{"--compare", savedBench, "--assert", "limit=40", "--assert", "broker.rss < 42m"}, 1, "FAILED", `errors="0" failures="1"`},
 		{[]string{"--compare", savedBench, "--baseline", savedBench}, 0, "baseline itself", `errors="0" failures="0"`},
 		{[]string{"--compare", savedBench, "--assert", "connected=100", "--assert", "denied=0"}, 1, "FAILED", `errors="1" failures="1"`},
 		{[]string{"--compare", savedBench, "--assert", "limit=40", "--assert", "denied=0"}, 2, "NOT MEASURED", `errors="1" failures="0"`},

@@ -47,6 +47,7 @@ func TestBenchExplainsAnInvalidCommandLine(t *testing.T) {
 		{[]string{"limits", "size", "--memory", "768"}, 2, `--memory "768"`},
 		{size, 2, "no target"},
 		{append(slices.Clone(size), "--target", "kafka", "--verify", "--record-size", "big"), 2, `--record-size "big"`},
+		{append(slices.Clone(size), "--target", "kafka", "--verify", "--record-size", "0"), 2, `--record-size "0"`},
 		{append(slices.Clone(size), "--target", "brokerlab", "--verify", "--record-size", "1KiB"), 2, "needs --target kafka"},
 		{append(slices.Clone(size), "--properties", plaintext), 2, "no SSL or SASL_SSL listener"},
 		{append(slices.Clone(size), "--properties", plaintext+".absent"), 2, "no such file"},

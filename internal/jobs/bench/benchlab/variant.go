@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
@@ -26,7 +27,7 @@ type Variant struct {
 	Name    string // among the command's runs
 	Product stage.Product
 	Configs map[string]string // of --set
-	Heap    string            // of --heap, or ""
+	Heap    int64             // in bytes; 0 without --heap
 	Base    Base
 }
 
@@ -98,8 +99,8 @@ var collectorOption = regexp.MustCompile(`\A-XX:\+Use\w+GC\z`)
 // jvmVariables returns the variables that give Kafka the variant's heap and JVM options.
 func (v *Variant) jvmVariables() map[string]topology.Text {
 	variables := map[string]topology.Text{}
-	if v.Heap != "" {
-		heap := strings.TrimRight(v.Heap, "iI") // Java writes 512Mi as 512M
+	if v.Heap > 0 {
+		heap := textfmt.JavaBytes(v.Heap)
 		variables["KAFKA_HEAP_OPTS"] = topology.Text("-Xms" + heap + " -Xmx" + heap)
 	} else if os.Getenv("KAFKA_HEAP_OPTS") == "" {
 		variables["KAFKA_HEAP_OPTS"] = "-Xms1G -Xmx1G" // the default of kafka-server-start.sh

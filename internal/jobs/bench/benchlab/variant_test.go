@@ -17,7 +17,7 @@ func TestTheHeapFlagReplacesKafkasHeapVariable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := Variant{Product: kafka, Heap: "256m"}
+	v := Variant{Product: kafka, Heap: 256 << 20}
 	lab, err := v.buildTopology("bench")
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/base/proc"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/jvm"
 )
 
@@ -39,7 +40,7 @@ func checkHeap(pid, connections int, tls bool) error {
 	}
 	if room := heapRoom(cmp.Or(w.OldGeneration, w.MaxHeap), w.OldUsed, tls); connections > room {
 		return fmt.Errorf("the heap of process %d (%s) has room for only about %s more connections",
-			pid, FormatSize(float64(w.MaxHeap)), number(room))
+			pid, textfmt.Bytes(w.MaxHeap), number(room))
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
@@ -47,7 +48,7 @@ func targetEnded(a *analysis) *Verdict {
 	why := "check its log and the kernel's OOM messages"
 	if p.killedUnder > 0 {
 		why = "the kernel's OOM killer ended a process in its cgroup, whose memory limit is " +
-			FormatSize(float64(p.killedUnder))
+			textfmt.Bytes(p.killedUnder)
 	}
 	v := a.targetFailure(EndGone, fmt.Sprintf("the broker behind %s (process %d) ended after it held at most %s "+
 		"connections: %s", p.target, p.pid, number(most), why))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/base/proc"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 )
 
 // The bounds of the memory that a connection is assumed to take. The upper one covers the garbage of a TLS handshake in
@@ -98,7 +99,7 @@ func (c *containerUsage) room(connections int) int {
 }
 
 func (c *containerUsage) String() string {
-	size := func(bytes int64) string { return FormatSize(float64(bytes)) }
+	size := textfmt.Bytes[int64]
 	return fmt.Sprintf("the cgroup of the process behind %s (%d) uses %s of its memory limit of %s, not counting "+
 		"the page cache, and the last %s are a reserve", c.target, c.pid, size(c.Used), size(c.Limit), size(c.reserve()))
 }

@@ -40,22 +40,6 @@ func TestLimitsAreReadAsKafkaAppliesThem(t *testing.T) {
 	}
 }
 
-func TestSizesAreRead(t *testing.T) {
-	for text, want := range map[string]int64{
-		"8GiB": 8 << 30, "512m": 512 << 20, "1.5 GB": 3 << 29, "1073741824": 1 << 30, "64KiB": 64 << 10,
-		"64Ki": 64 << 10, "768Mi": 768 << 20, "1.5Gi": 3 << 29, "1Ti": 1 << 40,
-	} {
-		if got, err := ParseSize(text); got != want || err != nil {
-			t.Errorf("ParseSize(%q) = %d, %v, want %d", text, got, err, want)
-		}
-	}
-	for _, text := range []string{"", "GiB", "-1G", "8 apples", "1e30", "NaN", "0", "9999999T"} {
-		if got, err := ParseSize(text); err == nil {
-			t.Errorf("ParseSize(%q) = %d, want an error", text, got)
-		}
-	}
-}
-
 func TestClientsAreSharedOutEvenly(t *testing.T) {
 	o := &Options{Targets: []Target{{Name: "a"}, {Name: "b"}, {Name: "c"}}}
 	counts := map[string]int{}

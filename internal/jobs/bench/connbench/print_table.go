@@ -2,9 +2,9 @@ package connbench
 
 import (
 	"math"
-	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
@@ -79,7 +79,7 @@ func stepRows() []*stepRow {
 		latencyRow("response", "first response", func(s *Step) *report.Latency { return &s.First }),
 		timeRow("broker.cpu", "target cpu per connection", targetMicros),
 		timeRow("client.cpu", "client cpu per connection", clientMicros),
-		{name: "broker.rss", label: "target memory, idle", unit: unitBytes, format: FormatSize, value: residentBytes},
+		{name: "broker.rss", label: "target memory, idle", unit: unitBytes, format: textfmt.Bytes[float64], value: residentBytes},
 		bytesRow("bytes.storm", "bytes per connection, storm", stormBytes),
 		bytesRow("bytes.idle", "bytes per connection, idle", settledBytes),
 		bytesRow("bytes.heap", "live heap per connection", func(s *Step) float64 { return orNaN(s.HeapBytes) }),
@@ -200,17 +200,3 @@ func orNil(value float64) *float64 {
 
 func formatWhole(value float64) string   { return number(int(math.Round(value))) }
 func formatMicros(micros float64) string { return report.Micros(int64(math.Round(micros))) }
-
-// FormatSize formats bytes in the largest unit that fits, up to GiB.
-func FormatSize(bytes float64) string {
-	units := []struct {
-		size float64
-		name string
-	}{{1 << 30, "GiB"}, {1 << 20, "MiB"}, {1 << 10, "KiB"}}
-	for _, unit := range units {
-		if math.Abs(bytes) >= unit.size {
-			return strconv.FormatFloat(bytes/unit.size, 'f', 1, 64) + " " + unit.name
-		}
-	}
-	return strconv.FormatFloat(bytes, 'f', 0, 64) + " B"
-}

@@ -113,7 +113,7 @@ func (r *Result) Findings() []string {
 	}
 	if r.After != nil && r.Baseline != nil {
 		lines = append(lines, fmt.Sprintf("memory with all connections closed: %s (before the first step: %s)",
-			FormatSize(float64(r.After.Resident)), FormatSize(float64(r.Baseline.Resident))))
+			textfmt.Bytes(r.After.Resident), textfmt.Bytes(r.Baseline.Resident)))
 	}
 	for _, text := range r.Unknown {
 		lines = append(lines, "unknown: "+text)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
@@ -36,7 +37,7 @@ func decodeResult(text []byte) (*Result, error) {
 	const want = "want one run as written by --save"
 	switch trimmed := bytes.TrimSpace(text); {
 	case len(text) > maxSavedBytes:
-		return nil, fmt.Errorf("the file is larger than %s", FormatSize(maxSavedBytes))
+		return nil, fmt.Errorf("the file is larger than %s", textfmt.Bytes(maxSavedBytes))
 	case len(trimmed) == 0:
 		return nil, errors.New("the file is empty: " + want)
 	case trimmed[0] == '[':

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 	"github.com/brokerlab/brokerlab/internal/lab/configset"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -212,7 +213,7 @@ func (r *Result) heapSetting() string {
 
 // exactSize formats bytes without rounding, so that two different heaps never have the same text.
 func exactSize(bytes int64) string {
-	rounded := FormatSize(float64(bytes))
+	rounded := textfmt.Bytes(bytes)
 	units := []string{"B", "KiB", "MiB", "GiB"}
 	for len(units) > 1 && bytes%1024 == 0 {
 		bytes /= 1024

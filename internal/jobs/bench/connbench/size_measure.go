@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/base/proc"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/base/wait"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench/internal/sizing"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -271,7 +272,7 @@ func (m *sizeMeter) measureIdle(ctx context.Context) (KindSize, error) {
 	const noise = 4 << 20 // what a broker allocates and frees for other reasons
 	if grown := reading.Growing - base.Growing; grown < noise && !m.isJava {
 		m.noteUnknown("the exact size of an idle connection: %s connections took only %s, which is within "+
-			"the noise (raise --connections)", number(m.evidence.Sample), FormatSize(float64(grown)))
+			"the noise (raise --connections)", number(m.evidence.Sample), textfmt.Bytes(grown))
 	}
 	m.recordKernelBytes(base, reading)
 	if m.isJava {

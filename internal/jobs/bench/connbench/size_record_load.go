@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/record"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -52,7 +53,7 @@ func (l *recordLoad) check(limits machine.Limits) error {
 	return &machine.Shortage{
 		Kind: machine.Memory,
 		Evidence: fmt.Sprintf("the records need %s of memory, and %s are available",
-			FormatSize(float64(needed)), FormatSize(float64(limits.Memory))),
+			textfmt.Bytes(needed), textfmt.Bytes(limits.Memory)),
 		Remedy: "use a larger machine, or verify a smaller --heap",
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/proc"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/base/wait"
 )
 
@@ -122,7 +123,7 @@ func (v *verifier) passText() string {
 		pause = "without a pause of the broker"
 	}
 	return fmt.Sprintf("%s. Each then produced a record of %s %s, and fetched it",
-		text, FormatSize(float64(v.size.RecordSize)), pause)
+		text, textfmt.Bytes(v.size.RecordSize), pause)
 }
 
 // checkOtherLimits returns an error if another limit of the broker would keep it from admitting the proposal.
@@ -215,7 +216,7 @@ func (v *verifier) checkBroker() error {
 	}
 	if v.targetExited() {
 		if limit := v.watches[0].oom.KilledUnder(); limit > 0 {
-			evidence := "the kernel ended the broker at this machine's memory limit of " + FormatSize(float64(limit))
+			evidence := "the kernel ended the broker at this machine's memory limit of " + textfmt.Bytes(limit)
 			return &machine.Shortage{Kind: machine.Memory, Evidence: evidence, Remedy: "raise that limit"}
 		}
 		return v.failWithLog("the broker has ended")
@@ -243,7 +244,7 @@ func (v *verifier) checkMemory() error {
 	v.verification.PeakBytes = max(v.verification.PeakBytes, needed)
 	if allowed := v.options.Memory; allowed > 0 && needed > allowed {
 		return brokerError{fmt.Errorf("the broker and its sockets needed %s, which is more than its %s (%s)",
-			FormatSize(float64(needed)), FormatSize(float64(allowed)), cmp.Or(v.options.MemorySource, "--memory"))}
+			textfmt.Bytes(needed), textfmt.Bytes(allowed), cmp.Or(v.options.MemorySource, "--memory"))}
 	}
 	return nil
 }
