@@ -413,6 +413,5 @@ func (r *diffReport) printJSON(env cli.Env) error {
 	}
 	r.printRemovals(notes)
 	_ = notes.Flush() // a failed write to standard error cannot be reported
-	all := slices.Concat(rows, otherRows)
-	return printJSONRows(env.Stdout, len(all), func(i int) jsonDecision { return all[i] })
+	return cli.PrintJSONRows(env.Stdout, []jsonDecision{}, slices.Concat(rows, otherRows), func(d jsonDecision) jsonDecision { return d })
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
@@ -151,8 +152,7 @@ type jsonGrant struct {
 
 func printMatrixJSON(w io.Writer, cells []audit.Cell, s *aclsource.Setup) error {
 	version, stated := versionOf(s.Version), s.Version.Known && acl.CountCIDR(s.ACLs) > 0
-	return printJSONRows(w, len(cells), func(i int) jsonCell {
-		c := &cells[i]
+	return cli.PrintJSONRows(w, []jsonCell{}, cells, func(c audit.Cell) jsonCell {
 		row := jsonCell{
 			Principal: c.Principal, ResourceType: c.Resource.Type.String(), ResourceName: c.Resource.Name, StandsFor: c.Resource.Others,
 			From: rangeTexts(c.Ranges), Witness: acl.HostText(c.Witness), Allowed: operationNames(c.Allowed),

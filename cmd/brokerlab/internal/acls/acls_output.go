@@ -2,7 +2,6 @@ package acls
 
 import (
 	"bufio"
-	"encoding/json"
 	"fmt"
 	"io"
 	"strconv"
@@ -11,7 +10,6 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
-	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 )
@@ -45,25 +43,6 @@ func (w wrapped) heading(indent, principal, resources string) {
 	}
 	w.line(indent, who)
 	w.line(indent+"    ", resources)
-}
-
-// printJSONRows prints an array as [cli.PrintJSON] does, without holding it in memory.
-func printJSONRows[T any](out io.Writer, n int, row func(i int) T) error {
-	if n == 0 {
-		return cli.PrintJSON(out, []T{})
-	}
-	w := bufio.NewWriter(out)
-	separator := "["
-	for i := range n {
-		text, err := json.MarshalIndent(row(i), "  ", "  ")
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(w, "%s\n  %s", separator, aclfile.EscapeJSON(text))
-		separator = ","
-	}
-	fmt.Fprint(w, "\n]\n")
-	return w.Flush()
 }
 
 // cidrNote says how a Kafka version treats CIDR hosts.

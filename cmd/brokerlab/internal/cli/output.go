@@ -63,7 +63,16 @@ func (f markdownFormat) Set(s string) error {
 }
 
 // PrintJSON writes v indented, one document.
-func PrintJSON(w io.Writer, v any) error { return json.NewEncoder(newIndenter(w)).Encode(v) }
+func PrintJSON(w io.Writer, v any) error { return newJSONEncoder(w, "").Encode(v) }
+
+const jsonIndent = "  "
+
+// newJSONEncoder returns an encoder that indents, and puts margin before each line but the first.
+func newJSONEncoder(w io.Writer, margin string) *json.Encoder {
+	encoder := json.NewEncoder(JSONWriter{w})
+	encoder.SetIndent(margin, jsonIndent)
+	return encoder
+}
 
 // PrintJSONLine writes v on one line.
 func PrintJSONLine(w io.Writer, v any) error { return json.NewEncoder(JSONWriter{w}).Encode(v) }

@@ -2,25 +2,9 @@ package cli
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"testing"
 )
-
-func FuzzJSONIsIndentedAsByTheStandardLibrary(f *testing.F) {
-	for _, seed := range []string{`1`, `"a\\"`, `{}`, `[[], {}, [{}], null]`, `{"a\"{": [1, {"b:": "],\\\""}], "é": {"c": -1.5e3}}`, "\"\u009b<\""} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		var got, want bytes.Buffer
-		standard := json.NewEncoder(JSONWriter{&want})
-		standard.SetIndent("", "  ")
-		failed := standard.Encode(json.RawMessage(text))
-		if err := PrintJSON(&got, json.RawMessage(text)); (err == nil) != (failed == nil) || got.String() != want.String() {
-			t.Errorf("PrintJSON(%q) = %q, %v, want %q, %v", text, &got, err, &want, failed)
-		}
-	})
-}
 
 func TestRowsArePrintedAsInAWholeDocument(t *testing.T) {
 	type document struct {
@@ -37,6 +21,12 @@ func TestRowsArePrintedAsInAWholeDocument(t *testing.T) {
 		err := errors.Join(PrintJSONRows(&got, document{[]any{}, []string{}}, rows, convert), PrintJSON(&want, whole))
 		if err != nil || got.String() != want.String() {
 			t.Errorf("%d rows = %.300q, %v, want %.300q", n, &got, err, &want)
+		}
+		got.Reset()
+		want.Reset()
+		err = errors.Join(PrintJSONRows(&got, []any{}, rows, convert), PrintJSON(&want, whole.Rows))
+		if err != nil || got.String() != want.String() {
+			t.Errorf("an array of %d rows = %.300q, %v, want %.300q", n, &got, err, &want)
 		}
 	}
 }
