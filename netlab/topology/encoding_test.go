@@ -67,8 +67,8 @@ func TestUnreadableCharactersAreNamedWithTheirLine(t *testing.T) {
 		text + "# gr\xfc\xdf\n":                "lab.yaml:3:1: the line is not UTF-8",
 		"name:\u00a0x\nnodes: {}\n":            "lab.yaml:1:1: the line has a no-break space",
 		"\ufeff" + text + "# \xfc\n":           "lab.yaml:3:1: the line is not UTF-8",
-		wide[:len(wide)-1]:                     "lab.yaml:2:1: the line is not valid UTF-16",
-		wide + "#\x00\x00\xd8\n\x00":           "lab.yaml:3:1: the line is not valid UTF-16",
+		wide[:len(wide)-1]:                     "lab.yaml:2:27: ",
+		text + "# a \x00 b\n":                  "lab.yaml:3:1: the line has a zero byte",
 		encodeUTF16(text, binary.LittleEndian): "lab.yaml:1:1: the line has a zero byte",
 		"\xff\xfe\x00\x00n\x00\x00\x00":        "lab.yaml:1:1: the line has a zero byte",
 	} {

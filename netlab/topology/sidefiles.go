@@ -71,26 +71,23 @@ func readJSONLines[T any](
 	}
 	defer file.Close() //nolint:errcheck // the file is only read
 	lineResolver := &resolver{reporter: &reporter{file: path, positions: map[string]textPosition{}}}
-	in := bufio.NewReader(file)
-	start, _ := in.Peek(2) // If Peek fails, the scanner gets the error when it reads.
-	utf16 := texttable.IsUTF16(start)
-	lines := bufio.NewScanner(texttable.NewReader(in))
+	lines := bufio.NewScanner(texttable.NewReader(file))
 	lines.Buffer(nil, maxLineBytes)
 	line, entries := 1, 0
 	for ; lines.Scan() && len(lineResolver.problems) <= maxProblems; line++ {
 		lineResolver.positions[""] = textPosition{line, 1}
-		// Concatenated files can have a byte order mark on any line.
-		text := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff")))
+		text, notText := texttable.Decode(lines.Bytes()) // line by line, because the file can be very large
+		if notText != nil {
+			lineResolver.errorAt("", "%v", notText)
+			break
+		}
+		text = bytes.TrimSpace(text)
 		if len(text) == 0 {
 			continue
 		}
 		entries++
 		if entries > limit {
 			lineResolver.errorAt("", "%s has more than %d entries", key, limit)
-			break
-		}
-		if _, err := checkEncoding(text, utf16); err != nil {
-			lineResolver.errorAt("", "%v", err)
 			break
 		}
 		var value T

@@ -47,9 +47,9 @@ func ReadText(r io.Reader, name string, limit int64) ([]byte, error) {
 	case bytes.HasPrefix(content, []byte("PK\x03\x04")), bytes.HasPrefix(content, []byte("\xd0\xcf\x11\xe0")):
 		return nil, fmt.Errorf("%s: this is a workbook or an archive, not text: save the sheet as CSV UTF-8, or unpack the file", name)
 	}
-	text := UTF8(content)
-	if line, fault := Check(text, IsUTF16(content)); line > 0 {
-		return nil, fmt.Errorf("%s:%d: the line is not %s: save the file as UTF-8 text", name, line, fault)
+	text, notText := Decode(content)
+	if notText != nil {
+		return nil, fmt.Errorf("%s:%d: %w", name, notText.Line, notText)
 	}
 	return plain(text), nil
 }
@@ -68,8 +68,5 @@ func plain(text []byte) []byte {
 	default:
 		text = lineEnds.ReplaceAll(text, []byte("\n"))
 	}
-	if bytes.Contains(text, []byte("\n\ufeff")) { // files that were joined
-		text = bytes.ReplaceAll(text, []byte("\n\ufeff"), []byte("\n"))
-	}
-	return bytes.TrimSuffix(bytes.TrimLeft(text, "\ufeff"), []byte("\x1a"))
+	return bytes.TrimSuffix(text, []byte("\x1a"))
 }

@@ -56,10 +56,10 @@ func readText(name string, in io.Reader) ([]byte, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
-	text := texttable.UTF8(content)
-	// The JSON decoder would change an invalid name without an error. A client ID may contain U+FFFD.
-	if line, _ := texttable.Check(text, false); line > 0 {
-		return nil, fmt.Errorf("%s:%d: the line is not UTF-8 text: uncompress the snapshot, or save it as UTF-8", name, line)
+	// The JSON decoder would change an invalid name without an error.
+	text, notText := texttable.Decode(content)
+	if notText != nil {
+		return nil, fmt.Errorf("%s:%d: the line is not UTF-8 text: uncompress the snapshot, or save it as UTF-8", name, notText.Line)
 	}
 	return text, nil
 }

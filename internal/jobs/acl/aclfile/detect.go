@@ -25,8 +25,7 @@ const maxHeadBytes = 1 << 20
 // that turns out not to be in it. Detect returns an error for Terraform source files, and if it recognizes no format.
 func Detect(name string, head []byte) (Format, error) {
 	extension := strings.ToLower(filepath.Ext(name))
-	content := bytes.TrimPrefix(head, []byte(bom))
-	format := detectFromContent(bytes.TrimSpace(content))
+	format := detectFromContent(bytes.TrimSpace(head))
 	isSourceByName := extension == ".tf" && format != Terraform
 	isUnrecognizedSource := format == "" && (extension == ".tfvars" || terraformSource.Match(head[:min(len(head), maxHeadBytes)]))
 	if isSourceByName || isUnrecognizedSource {

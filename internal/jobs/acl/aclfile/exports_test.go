@@ -253,3 +253,6 @@ func TestAssumptionsAboutAnExportGetAWarning(t *testing.T) {
 		}
 	}
 }
+
+// bom is the byte order mark that some editors put at the start of a file.
+const bom = "\ufeff"

@@ -42,9 +42,6 @@ func adviceDerivedACLs() string {
 		"are not supported: " + adviceSaveListing()
 }
 
-// bom is the byte order mark that some editors put at the start of a file.
-const bom = "\ufeff"
-
 // File is the content of an ACL file.
 type File struct {
 	Entries []Entry
