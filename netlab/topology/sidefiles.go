@@ -71,12 +71,15 @@ func readJSONLines[T any](
 	}
 	defer file.Close() //nolint:errcheck // the file is only read
 	lineResolver := &resolver{reporter: &reporter{file: path, positions: map[string]textPosition{}}}
-	lines := bufio.NewScanner(texttable.NewReader(file))
+	in := bufio.NewReader(file)
+	start, _ := in.Peek(2) // If Peek fails, the scanner gets the error when it reads.
+	isUTF16 := texttable.IsUTF16(start)
+	lines := bufio.NewScanner(texttable.NewReader(in))
 	lines.Buffer(nil, maxLineBytes)
 	line, entries := 1, 0
 	for ; lines.Scan() && len(lineResolver.problems) <= maxProblems; line++ {
 		lineResolver.positions[""] = textPosition{line, 1}
-		text, notText := texttable.Decode(lines.Bytes()) // line by line, because the file can be very large
+		text, notText := texttable.DecodeChecking(lines.Bytes(), isUTF16) // line by line, because the file can be very large
 		if notText != nil {
 			lineResolver.errorAt("", "%v", notText)
 			break

@@ -53,7 +53,7 @@ func TestProblemsInSideFilesNameFileAndLine(t *testing.T) {
 		{userEntry, strings.Replace(expectEntry, "10.1.", "10.2.", 1), "expect.jsonl:1:1: 10.2.0.1 is in no subnet"},
 		{userEntry, strings.Repeat("x", maxLineBytes+1), "expect.jsonl:1:1: the line is longer"},
 		{userEntry, "{\xfc", "expect.jsonl:1:1: the line is not UTF-8"},
-		{userEntry, "\xff\xfe{", "expect.jsonl:1:1: invalid character"},
+		{userEntry, "\xff\xfe{", "expect.jsonl:1:1: the line is not valid UTF-16"},
 		{userEntry, expectEntry + "\n{\x00", "expect.jsonl:2:1: the line has a zero byte"},
 		{userEntry, strings.Replace(expectEntry, `"deny"`, `"deny", "READ": "allow"`, 1), `the key "READ" is repeated`},
 		{userEntry, "\n", "expect.jsonl is empty"},

@@ -34,12 +34,23 @@ func (e *EncodingError) Error() string {
 
 // Decode returns a file as UTF-8 without byte order marks. The file is UTF-8, or UTF-16 with a byte order mark.
 func Decode(content []byte) ([]byte, *EncodingError) {
+	return DecodeChecking(content, IsUTF16(content))
+}
+
+// DecodeChecking is [Decode] for a caller that knows whether U+FFFD stands for damaged UTF-16, which no parser would
+// notice in a name or a value. It does in a line that [NewReader] has converted, and does not in a client's own text.
+func DecodeChecking(content []byte, refusesReplacement bool) ([]byte, *EncodingError) {
 	text, err := decode(transform.Chain(newDecoder(), encoding.UTF8Validator), content)
 	if before, _, found := bytes.Cut(text, []byte{0}); found {
 		return nil, errorAfter(before, "has a zero byte, as in a binary file or in UTF-16 without a byte order mark")
 	}
 	if err != nil {
 		return nil, errorAfter(text, "is not UTF-8")
+	}
+	if refusesReplacement {
+		if before, _, found := bytes.Cut(text, []byte("\ufffd")); found {
+			return nil, errorAfter(before, "is not valid UTF-16")
+		}
 	}
 	return text, nil
 }
@@ -59,8 +70,7 @@ func decode(decoder transform.Transformer, content []byte) ([]byte, error) {
 	return bytes.TrimLeft(text, "\ufeff"), err
 }
 
-// IsUTF16 reports whether a file begins with a byte order mark of UTF-16, as Windows PowerShell writes it. It is for
-// properties files, which otherwise keep Java's decoding.
+// IsUTF16 reports whether a file begins with a byte order mark of UTF-16, as Windows PowerShell writes it.
 func IsUTF16(content []byte) bool {
 	return bytes.HasPrefix(content, []byte("\xff\xfe")) || bytes.HasPrefix(content, []byte("\xfe\xff"))
 }

@@ -89,10 +89,10 @@ func (p *parser) advance(n int) {
 	p.start += n
 }
 
-// skipSpace moves to the next document, and reports whether there is one.
+// skipSpace moves to the next document, and reports whether there is one. Each of several joined files may have a byte order mark.
 func (p *parser) skipSpace() bool {
 	rest := p.text[p.start:]
-	p.advance(len(rest) - len(bytes.TrimLeft(rest, " \t\r\n")))
+	p.advance(len(rest) - len(bytes.TrimLeft(rest, " \t\r\n\ufeff")))
 	return p.start < len(p.text)
 }
 

@@ -56,8 +56,8 @@ func readText(name string, in io.Reader) ([]byte, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
-	// The JSON decoder would change an invalid name without an error.
-	text, notText := texttable.Decode(content)
+	// The JSON decoder would change an invalid name without an error. A client ID may contain U+FFFD.
+	text, notText := texttable.DecodeChecking(content, false)
 	if notText != nil {
 		return nil, fmt.Errorf("%s:%d: the line is not UTF-8 text: uncompress the snapshot, or save it as UTF-8", name, notText.Line)
 	}

@@ -58,6 +58,7 @@ func TestAConnectionCountsOnce(t *testing.T) {
 		want  string
 	}{
 		"three kinds of list":    {[]string{list(kernelRow), list(plainRow), list(wideRow)}, "0 10.1.0.5:4000 User:zoë kgo/1GSSAPI;"},
+		"joined in one line":     {[]string{"\ufeff" + list(plainRow) + "\ufeff" + list(kernelRow)}, one},
 		"joined Windows files":   {[]string{"\ufeff" + list(plainRow) + "\r\n\ufeff" + list(kernelRow)}, one},
 		"UTF-16":                 {[]string{utf16}, one},
 		"kernel lists":           {[]string{list(kernelRow), list(kernelRow)}, "0 10.1.0.5:4000  ;"},

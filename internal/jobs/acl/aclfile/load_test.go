@@ -129,7 +129,7 @@ func TestAFileThatWouldBeReadInPartIsRefused(t *testing.T) {
 		"other.json":         {`[{"a":1}]`, list},
 		"main.tf":            {`resource "kafka_acl" "a" {}`, "brokerlab acls diff plan.json"},
 		"show.json":          {`{"terraform_version":"1.9.5","planned_values":{}}`, "brokerlab acls diff plan.json"},
-		"utf16.txt":          {"\xff\xfeC\x00\n\x00u", "utf16.txt:2: not a line"},
+		"utf16.txt":          {"\xff\xfeC\x00\n\x00u", "utf16.txt:2: the line is not valid UTF-16"},
 		"latin1.txt":         {"C\n\xfc", "latin1.txt:2: the line is not UTF-8"},
 		"clusters.yaml":      {ann + kafkaUserYAML("ann", "staging"), `several Kafka clusters: "prod", "staging"`},
 		"namespaces.yaml":    {inNamespace(ann, "a") + inNamespace(kafkaUserYAML("ben", "prod"), "b"), `several namespaces`},
