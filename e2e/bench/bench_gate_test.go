@@ -18,7 +18,7 @@ func TestAGatedBenchChecksALiveRunAndThenItsSavedResult(t *testing.T) {
 	dir := t.TempDir()
 	saved, junit := filepath.Join(dir, "run.json"), filepath.Join(dir, "junit.xml")
 	gate := []string{"bench", "connections", "--junit", junit}
-	p := harness.RunLong(t, append(slices.Clone(gate), "--target", "brokerlab", "--properties", "max.ssl.connections=20", "--listener", "SSL", "--steps", "10,50",
+	p := harness.RunLong(t, append(slices.Clone(gate), "--target", "brokerlab", "--set", "max.ssl.connections=20", "--listener", "SSL", "--steps", "10,50",
 		"--timeout", "3s", "--settle", "0", "--save", saved, "--assert", "limit=20", "--assert", "limit=max.ssl.connections",
 		"--assert", "connected=20", "--assert", "broker.connections=20", "--assert", "waiting=30", "--assert", "refused=0", "--assert", "admission.p99>2s")...)
 	if code := p.Cmd.ProcessState.ExitCode(); code != 0 || !strings.Contains(harness.ReadFile(t, junit), `tests="7" disabled="0" errors="0" failures="0"`) {

@@ -16,7 +16,7 @@ func TestABenchCreatesAndRemovesItsOwnLab(t *testing.T) {
 	harness.NeedIdleMachine(t)
 	harness.NeedRoot(t)
 	dir := t.TempDir()
-	p := harness.RunLong(t, "bench", "connections", "--target", "brokerlab", "--properties", "max.connections=20", "--listener", "SSL", "--steps", "10,50",
+	p := harness.RunLong(t, "bench", "connections", "--target", "brokerlab", "--set", "max.connections=20", "--listener", "SSL", "--steps", "10,50",
 		"--timeout", "3s", "--settle", "0", "--save", filepath.Join(dir, "run.json"))
 	b := harness.ReadBench(t, filepath.Join(dir, "run.json"))
 	if b.Target.Product != "broker" || b.Verdict.Kind != "limit" || len(b.Steps) == 0 {

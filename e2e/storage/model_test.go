@@ -87,7 +87,7 @@ type model struct {
 
 func newModel(t *testing.T, mode mode, seed uint64, total *tally) *model {
 	t.Helper()
-	c := newCluster(t, mode, t.TempDir(), []string{"log.cleaner.backoff.ms=50", "log.retention.check.interval.ms=50"}, nil)
+	c := newCluster(t, mode, t.TempDir(), []string{"log.retention.check.interval.ms=50"}, nil)
 	m := &model{
 		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 0)), mode: mode, cluster: c, conn: conn{address: c.brokerAddress}, tally: total,
 		facts: map[string]*fact{}, latency: map[int16]time.Duration{},
