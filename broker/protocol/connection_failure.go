@@ -7,7 +7,7 @@ import (
 )
 
 // ConnectionFailure explains why a connection failed. A broker reports it with the close reasons tls_failed,
-// authentication_failed, plaintext_on_tls, tls_on_plaintext and oversize_frame. Older brokers do not report it.
+// authentication_failed, plaintext_on_tls, tls_on_plaintext and oversize_frame.
 type ConnectionFailure struct {
 	Cause       string // in snake case, such as certificate_expired or wrong_password; later brokers may add causes
 	Detail      string // human-readable text, which may quote the client; "" if there is none
