@@ -89,9 +89,9 @@ func Lint(acls []acl.Binding, o LintOptions) []Finding {
 		l.effective = acl.WithoutCIDRMatching(acls)
 	}
 	l.aclSet = make(map[acl.Binding]struct{}, len(acls))
-	for i, b := range l.effective {
-		l.hosts[i] = parseHost(b.Host)
-		l.aclSet[acls[i]] = struct{}{}
+	for i, b := range acls {
+		l.hosts[i] = parseHost(l.effective[i].Host)
+		l.aclSet[b] = struct{}{}
 	}
 	l.coverIndex = newCoverIndex(acls, l.hosts)
 	const aclsPerReport = 1000
