@@ -9,7 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 )
 
-func TestAComparisonInTheTerminalWarnsOfUnreliableFigures(t *testing.T) {
+func TestAComparisonWarnsOfUnreliableFigures(t *testing.T) {
 	var r connbench.Result
 	if err := json.Unmarshal(must(os.ReadFile(savedBench)), &r); err != nil {
 		t.Fatal(err)
@@ -21,6 +21,11 @@ func TestAComparisonInTheTerminalWarnsOfUnreliableFigures(t *testing.T) {
 		got := run(t, benchArgs("--compare", savedBench, "--compare", other)...)
 		if warnings := strings.Count(got.out, "\nwarning: "); got.code != 0 || warnings != want {
 			t.Errorf("a comparison with %s = %+v, want exit 0 and %d warnings", other, got, want)
+		}
+		var doc struct{ Comparison connbench.Comparison }
+		got = run(t, benchArgs("--compare", savedBench, "--compare", other, "--format", "json")...)
+		if err := json.Unmarshal([]byte(got.out), &doc); err != nil || len(doc.Comparison.Warnings) != want {
+			t.Errorf("a comparison with %s has the warnings %q (%v), want %d", other, doc.Comparison.Warnings, err, want)
 		}
 	}
 }

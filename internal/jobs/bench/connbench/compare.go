@@ -20,6 +20,7 @@ type Comparison struct {
 	Runs        []ComparedRun    `json:"runs"`
 	Differences []Difference     `json:"differences"`
 	Figures     []ComparedFigure `json:"figures"`
+	Warnings    []string         `json:"warnings,omitempty"` // see [Distortions]
 }
 
 // ComparedRun is one run of a [Comparison].
@@ -134,7 +135,7 @@ func (f *figure) valueIn(r *Result, want int) *float64 {
 
 // NewComparison returns each figure that at least one of the runs has, step by step.
 func NewComparison(runs []Named) *Comparison {
-	c := &Comparison{Differences: differences(runs), Figures: []ComparedFigure{}}
+	c := &Comparison{Differences: differences(runs), Figures: []ComparedFigure{}, Warnings: Distortions(runs)}
 	for _, r := range runs {
 		c.Runs = append(c.Runs, ComparedRun{Name: r.Name, Verdict: r.Result.Verdict, TLS: r.Result.TLS})
 	}
