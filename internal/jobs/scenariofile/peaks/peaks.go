@@ -50,6 +50,9 @@ func (p *Peak) Addr() netip.Addr { return kafkalimits.HostLimit{Host: p.Address}
 // Admits returns how many connections a limit that is set admits: at one time, or for a rate within its window.
 func (p *Peak) Admits() int64 { return *p.SetTo * max(p.WindowSeconds, 1) }
 
+// exceedsSlots reports whether more connections were open than a limit admits, which made the others wait.
+func (p *Peak) exceedsSlots() bool { return p.Source == Samples && p.seen() > p.value() }
+
 func (p *Peak) isOfListener() bool { return strings.HasPrefix(p.Limit, "listener.name.") }
 
 // seen returns MostSeen, or -1 if that was not measured.

@@ -136,3 +136,18 @@ func TestTheTextFitsATerminalAndCutsNoKeyOrAddress(t *testing.T) {
 		t.Errorf("the text is too wide, or lacks the key or the address:\n%s", text)
 	}
 }
+
+func TestOnlyACountAboveItsLimitOfSlotsIsExplained(t *testing.T) {
+	note := func(source Source, setTo *int64, seen int64) string {
+		return Table{{Limit: "max.connections", SetTo: setTo, MostSeen: &seen, Source: source}}.Note()
+	}
+	forty, plain := new(int64(40)), Table{}.Note()
+	if got := note(Samples, forty, 41); got == plain {
+		t.Errorf("41 of 40 slots has the note %q, want a longer one", got)
+	}
+	for _, got := range []string{note(Samples, forty, 40), note(Samples, nil, 41), note(EBPF, forty, 41)} {
+		if got != plain {
+			t.Errorf("the note is %q, want %q", got, plain)
+		}
+	}
+}

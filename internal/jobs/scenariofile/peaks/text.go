@@ -130,6 +130,9 @@ func (t Table) isDetail(p *Peak) bool {
 // Note says how to read the numbers of the table.
 func (t Table) Note() string {
 	note := "The most seen are lower bounds, not safe values: samples miss the peak while clients reconnect."
+	if slices.ContainsFunc(t, (*Peak).exceedsSlots) {
+		note += " Connections that wait for a slot count too, so a count can be above its limit."
+	}
 	if slices.ContainsFunc(t, func(p *Peak) bool { return p.WindowSeconds > 0 && p.SetTo != nil }) {
 		note += " A rate admits its value times the seconds of its window."
 	}
