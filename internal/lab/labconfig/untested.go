@@ -180,7 +180,7 @@ func (u *Untested) Notes() []string {
 		return nil
 	}
 	note := fmt.Sprintf("values of the config-file: %d replaced, %d not applied, %d accepted "+
-		"(lab validate --format json lists them).",
+		"(lab validate FILE --format json lists them).",
 		len(u.Replaced), len(u.NotApplied), len(u.Accepted))
 	if len(subjects) > 0 {
 		note += " The lab does not reproduce: " + strings.Join(subjects, ", ") + "."

@@ -27,6 +27,6 @@ func (o *runOptions) setWait(flags *pflag.FlagSet) error {
 // prepare is [stage.Prepare] with a hint for a user who has to wait.
 func prepare(ctx context.Context, env cli.Env) (release func() error, err error) {
 	return stage.Prepare(ctx, func() {
-		_, _ = fmt.Fprintln(env.Stderr, "--wait no runs at the same time; --wait 5m gives up after five minutes")
+		_, _ = fmt.Fprintln(env.Stderr, "To start at once, add --wait no. To give up after five minutes, add --wait 5m.")
 	})
 }

@@ -35,10 +35,11 @@ func limitMayBeReached(a *analysis) *Verdict {
 	}
 	candidates := slices.Clone(a.limits.possible)
 	if a.firstTimedOut() {
-		slow := Candidate{Name: string(EndSlow), Why: "the target or the network may be overloaded; try a longer --timeout"}
+		slow := Candidate{Name: string(EndSlow), Why: "the target or the network may be overloaded"}
 		if shortage := a.cpuShortage(a.last); shortage != nil {
 			slow.Why = shortage.Error()
 		}
+		slow.Why += "; try a longer --timeout"
 		candidates = append(candidates, a.unreadResources()...)
 		candidates = append(candidates, slow)
 	}
