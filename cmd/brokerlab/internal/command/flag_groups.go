@@ -45,7 +45,7 @@ func flagGroups() map[string][]flagGroup {
 			{"TLS", tlsFlags},
 			{"Worker", "workers workers-config min-workers wait"},
 			{"Check", "assert baseline tolerance allow-change junit"},
-			{"Output", "report save compare format numbers"},
+			{"Output", "report save compare format"},
 		},
 		"limits size": {
 			{"Temporary lab", tempLabFlags},
