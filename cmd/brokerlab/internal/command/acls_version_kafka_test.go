@@ -47,7 +47,16 @@ func TestLongACLToolsAgreeWithKafkaAcrossAnUpgrade(t *testing.T) {
 
 	kafka.Start(properties...)
 	agree(map[string]bool{"other": true})
-	checkACLCommand(t, "import --yes "+file+live, 0, "match nobody on Kafka 4.3", "4 created")
+	checkACLCommand(t, "import --yes "+file+live, 2, "match nobody on Kafka 4.3")
+	describe := func(topic string, permission kmsg.ACLPermissionType, host string) kmsg.CreateACLsRequestCreation {
+		return kmsg.CreateACLsRequestCreation{
+			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: topic, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Principal: "User:ANONYMOUS", Host: host, Operation: kmsg.ACLOperationDescribe, PermissionType: permission,
+		}
+	}
+	const allow, deny = kmsg.ACLPermissionTypeAllow, kmsg.ACLPermissionTypeDeny
+	createUnchecked(t, server, describe("denied", allow, "*"), describe("denied", deny, "127.0.0.0/8"),
+		describe("allowed", allow, "127.0.0.0/8"), describe("elsewhere", deny, "10.0.0.0/8"))
 	agree(map[string]bool{"denied": true, "allowed": false, "elsewhere": false, "other": true})
 	checkACLCommand(t, "lint"+live, 1, "Findings: 3 in 4 ACLs")
 	checkACLCommand(t, "fold"+live, 2, "match nobody")
@@ -60,7 +69,7 @@ func TestLongACLToolsAgreeWithKafkaAcrossAnUpgrade(t *testing.T) {
 	agree(upgraded)
 	checkACLCommand(t, "lint"+live, 0, "Checked for Kafka 4.4 (from the cluster")
 	more := fileOfLines(t, "more.csv", aclCSVHeader, "User:a,Topic,LITERAL,t,Read,Allow,10.0.0.0/8")
-	checkACLCommand(t, "import --yes "+more+live, 1, "cannot be created at metadata.version 4.3-IV0", "1 refused")
+	checkACLCommand(t, "import --yes "+more+live, 2, "cannot be created at metadata.version 4.3-IV0")
 
 	if code, out, errs := runBrokerlab(t, "features", "--bootstrap-server", server, "upgrade", "--metadata", "4.4"); code != 0 {
 		t.Fatalf("upgrade metadata.version: %s%s", out, errs)
@@ -71,6 +80,20 @@ func TestLongACLToolsAgreeWithKafkaAcrossAnUpgrade(t *testing.T) {
 	}).WithTimeout(time.Minute).Should(gomega.BeEmpty())
 	checkACLCommand(t, "import --yes "+more+live, 0, "1 created", "!warning")
 	agree(upgraded)
+}
+
+// createUnchecked creates ACLs as kafka-acls.sh does, which does not ask whether they can match.
+func createUnchecked(t *testing.T, server string, acls ...kmsg.CreateACLsRequestCreation) {
+	t.Helper()
+	cl := must(kgo.NewClient(kgo.SeedBrokers(server)))
+	defer cl.Close()
+	req := kmsg.NewPtrCreateACLsRequest()
+	req.Creations = acls
+	for i, result := range must(req.RequestWith(t.Context(), cl)).Results {
+		if err := kerr.ErrorForCode(result.ErrorCode); err != nil {
+			t.Fatalf("create %+v: %v", acls[i], err)
+		}
+	}
 }
 
 // kafkaAllowsDescribe sends Metadata for a topic that does not exist. Kafka checks authorization before existence.
