@@ -91,6 +91,20 @@ func PostponeContext(ctx context.Context) (_ context.Context, release func()) {
 	return ctx, release
 }
 
+// Shield calls f, which catches SIGINT and SIGTERM for itself and may go on doing so after it has returned. A signal
+// during f ends the process after it, and a later one at once.
+func Shield(f func()) {
+	_, release := Postpone()
+	f()
+	release()
+	process.mu.Lock()
+	defer process.mu.Unlock()
+	isManaged, isAwaited := process.cancel != nil, process.caught || process.holds > 0
+	if isManaged && !isAwaited {
+		signal.Reset(syscall.SIGINT, syscall.SIGTERM)
+	}
+}
+
 // endHold ends one call of [Postpone], during which a signal was received unless that is nil.
 func endHold(received os.Signal) {
 	process.mu.Lock()

@@ -76,6 +76,17 @@ func TestASignalEndsTheProcessAgainAfterARelease(t *testing.T) {
 	})
 }
 
+func TestALibraryThatStillCatchesSignalsDoesNotSwallowOne(t *testing.T) {
+	t.Parallel()
+	expectChild(t, "returned", "signal: terminated", func() {
+		Manage()
+		Shield(func() { signal.Notify(make(chan os.Signal, 1), syscall.SIGTERM) })
+		say("returned")
+		terminate()
+		<-time.After(time.Minute)
+	})
+}
+
 func TestAfterCatchASignalEndsOnlyTheCommandsContext(t *testing.T) {
 	t.Parallel()
 	expectChild(t, "<nil>", "exit status 0", func() {

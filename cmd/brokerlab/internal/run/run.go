@@ -235,9 +235,8 @@ func runSuites(ctx context.Context, env cli.Env, names []string, o *runOptions) 
 	if err != nil {
 		return fmt.Errorf("--implements: %w", err)
 	}
-	_, release := interrupt.Postpone() // Ginkgo would swallow a signal while it lists the specs
-	specs, err := suites.List(options)
-	release()
+	var specs []suites.Promise
+	interrupt.Shield(func() { specs, err = suites.List(options) }) // Ginkgo would swallow a signal
 	if err != nil {
 		return err
 	}
