@@ -550,6 +550,7 @@ func TestTimelinesOfTheLatestConnectionsComeLastAndAreBounded(t *testing.T) {
 	t.Parallel()
 	b := startTwoListenerBroker(t, nil)
 	operator := dial(t, b.Addr("INSIDE"))
+	roundTrip[*kmsg.ApiVersionsResponse](operator, versionsRequest(3)) // so that it is accepted first: its listener has its own acceptor
 	for range 12 {
 		r := dial(t, b.Addr("CLIENT"))
 		roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
