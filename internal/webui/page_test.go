@@ -37,9 +37,11 @@ func TestOnlyABrokerThatKeepsTimelinesHasLinksToThem(t *testing.T) {
 func TestGroupingByReasonOrCauseCountsOnlyClosedConnections(t *testing.T) {
 	g := gomega.NewWithT(t)
 	b := &observe.Broker{Name: "b", Fields: kafkalist.BrokerFields, Connections: []*observe.Row{{}}, Closed: &protocol.DescribeClosedConnectionsResponse{
-		Connections: []protocol.DescribeClosedConnectionsResponseConnection{{ConnectionID: "1", Reason: "tls_failed"}},
+		Connections: []protocol.DescribeClosedConnectionsResponseConnection{
+			{ConnectionID: "1", Reason: "tls_failed", Failure: &protocol.ConnectionFailure{Cause: "certificate_expired"}},
+		},
 	}}
-	for key, want := range map[string]string{"reason": "tls_failed", "cause": "unknown"} {
+	for key, want := range map[string]string{"reason": "tls_failed", "cause": "certificate_expired"} {
 		for _, closed := range []string{"", "true"} {
 			v := newTableView(Brokers{}, &observe.Sample{Brokers: []*observe.Broker{b}}, url.Values{"group-by": {key}, "closed": {closed}})
 			g.Expect(v.Rows).To(gomega.HaveLen(1))
