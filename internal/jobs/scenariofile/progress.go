@@ -69,7 +69,8 @@ func (p *waitProgress) forecast(c *condition.Condition) string {
 	window := latest.elapsed - first.elapsed
 	isCounted := c.Metric.Unit == condition.Count || c.Metric.Unit == condition.Share
 	isRising := first.value < latest.value && latest.value < c.Value
-	if !isCounted || !isRising || window < shortestRateWindow || p.hasStalled() {
+	hasRate := isCounted && window >= shortestRateWindow
+	if !hasRate || !isRising || p.hasStalled() {
 		return ""
 	}
 	perSecond := (latest.value - first.value) / window.Seconds()

@@ -112,7 +112,11 @@ func (b *baseline) gates(figure string) bool {
 // checksLastStep reports whether the connections at the end of r are compared with the baseline's. b may be nil.
 func (b *baseline) checksLastStep(r *connbench.Result) bool {
 	last := &r.Steps[len(r.Steps)-1]
-	return b != nil && b.gates(connectedFigure) && madeStep(b.result, last.Want) && connected(r) >= last.Connections
+	if b == nil || !b.gates(connectedFigure) {
+		return false
+	}
+	countsLastStep := connected(r) >= last.Connections
+	return madeStep(b.result, last.Want) && countsLastStep
 }
 
 func madeStep(r *connbench.Result, want int) bool {

@@ -217,7 +217,8 @@ func (all Groups) explainsClientMetric(cause *Finding, c *topology.Check, result
 	failsLogins := cause.Kind == CauseLogin || cause.Kind == CauseCertificate
 	hasTooManyDrops := c.Metric.Is(condition.Dropped) && needsLessHarm(c, result)
 	hasApps := slices.ContainsFunc(harmed, func(g *Group) bool { return g.Spec.App != nil })
-	hasTooManyErrorCodes := c.Metric.Is(condition.Errors) && !hasApps && result.Outcome == outcome.Failed && needsLessHarm(c, result)
+	countsErrorCodes := c.Metric.Is(condition.Errors) && !hasApps
+	hasTooManyErrorCodes := countsErrorCodes && result.Outcome == outcome.Failed && needsLessHarm(c, result)
 	limitsConnections := slices.Contains([]CauseKind{CauseLimit, CauseRate, CauseQueue}, cause.Kind)
 	var metrics []condition.Family
 	switch {
