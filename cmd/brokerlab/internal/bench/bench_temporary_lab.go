@@ -47,6 +47,7 @@ func (o *benchTarget) inLab(
 	defer release()
 	options.Product = v.Product.Name()
 	options.Configs = v.AllConfigs()
+	options.Exclusive = true
 	options.Watch = func(l connbench.Live) { say(progressText(&l)) }
 	return use(lab, options)
 }

@@ -90,6 +90,8 @@ type targetEvidence struct {
 	pid   int    // 0 if unknown
 	proxy *Proxy // nil if none is known
 
+	exclusive bool // see [Options.Exclusive]
+
 	limits           *Limits // nil if the target's configs could not be read
 	ipQuotasRead     bool
 	setupConnections []time.Time // the starts of the run's test and admin connections, which count toward rates

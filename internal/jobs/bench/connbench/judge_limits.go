@@ -116,6 +116,14 @@ func matchLimits(b *brokerEvidence, failed *fleet.Record) limitMatches {
 	return m
 }
 
+// doubt returns the end of a candidate's reason: a clause about foreign clients, unless the broker can have none.
+func (b *brokerEvidence) doubt(clause string) string {
+	if b.exclusive {
+		return ", which does not rule it out"
+	}
+	return "; " + clause
+}
+
 // sourceAddr returns the address at which the broker sees a client, unless there is an unknown proxy or NAT.
 func (b *brokerEvidence) sourceAddr(rec *fleet.Record) netip.Addr {
 	if b.proxy != nil {
@@ -156,8 +164,8 @@ func (b *brokerEvidence) matchClose(failed *fleet.Record) limitMatches {
 			m.addShared(l, own)
 			return m
 		}
-		m.addPossible(l, "this run has %s connections from that address; other clients, NAT or a proxy may add to them",
-			number(own))
+		m.addPossible(l, "this run has %s connections from that address%s",
+			number(own), b.doubt("other clients, NAT or a proxy may add to them"))
 	}
 	b.matchOtherHosts(&m, addr)
 	if l := b.addressLimit(IPCreationRate, addr); l != nil {
@@ -169,8 +177,8 @@ func (b *brokerEvidence) matchClose(failed *fleet.Record) limitMatches {
 		if b.fillsBurst(l, recent) {
 			m.addReached(l, "that address had opened %s connections within the quota windows", number(recent))
 		} else {
-			m.addPossible(l, "this run opened only %s connections from that address; other clients may add to them",
-				number(recent))
+			m.addPossible(l, "this run opened only %s connections from that address%s",
+				number(recent), b.doubt("other clients may add to them"))
 		}
 	}
 	if b.limits == nil {
@@ -195,9 +203,10 @@ func (b *brokerEvidence) matchOtherHosts(m *limitMatches, addr netip.Addr) {
 		if l.host() == "" || l.hostAddr() == addr {
 			continue
 		}
+		isFilledByRun := l.Name == MaxPerIP && l.Value == float64(connected)
 		if !l.hostAddr().IsValid() {
 			m.addPossible(l, "the broker may resolve that name to the client's address")
-		} else if l.Name == MaxPerIP && l.Value == float64(connected) {
+		} else if isFilledByRun && !b.exclusive {
 			m.addPossible(l, "the run holds exactly that many connections, so NAT or a proxy may give them that address")
 		}
 	}
@@ -221,7 +230,7 @@ func (b *brokerEvidence) matchTimeout(failed *fleet.Record) limitMatches {
 		m.reached = b.replayCreationRate().explains(span{failed.Started, failed.Ended}, mostOfTheWait)
 	}
 	for _, l := range b.limitsNamed(CreationRate) {
-		m.addPossible(l, "this run alone did not exceed it for long enough; other clients may add to it")
+		m.addPossible(l, "this run alone did not exceed it for long enough%s", b.doubt("other clients may add to it"))
 	}
 	if !b.waitingLimitsRead() {
 		m.addUnread(MaxConnections, CreationRate)
@@ -243,8 +252,9 @@ func (b *brokerEvidence) matchSlots() limitMatches {
 		case float64(own) > l.Value: // so the limit does not apply
 		case b.isFullWithOthers(l):
 			m.addShared(l, own)
+		case b.alwaysHadRoom(l):
 		default:
-			m.addPossible(l, "this run holds %s of the limit's slots; other clients may hold the rest", number(own))
+			m.addPossible(l, "this run holds %s of the limit's slots%s", number(own), b.doubt("other clients may hold the rest"))
 		}
 	}
 	return m
@@ -255,10 +265,24 @@ func (b *brokerEvidence) ownSlots(l *LimitValue) int {
 	return b.connectedClients(l.Listener) + b.controlConnections
 }
 
+// knowsOtherSlots reports whether the sockets that hold the other slots of a limit were counted.
+func (b *brokerEvidence) knowsOtherSlots(l *LimitValue) bool {
+	return l.Name == MaxConnections && b.others != nil
+}
+
+// alwaysHadRoom reports whether a limit cannot have been full at any time of the run. That needs a broker without
+// foreign clients, and room for every client of the run: one that has failed or left may have held a slot until then.
+func (b *brokerEvidence) alwaysHadRoom(l *LimitValue) bool {
+	if !b.exclusive || !b.knowsOtherSlots(l) {
+		return false
+	}
+	return float64(len(b.clients)+b.others.count(l.Listener)) <= l.Value
+}
+
 // isFullWithOthers reports whether the sockets of all clients fill a max.connections. They can exceed it, because an
 // acceptor holds one socket that waits for a slot, and the inter-broker listener is exempt.
 func (b *brokerEvidence) isFullWithOthers(l *LimitValue) bool {
-	if l.Name != MaxConnections || b.others == nil {
+	if !b.knowsOtherSlots(l) {
 		return false
 	}
 	return float64(b.connectedClients(l.Listener)+b.others.count(l.Listener)) >= l.Value

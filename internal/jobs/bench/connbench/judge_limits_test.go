@@ -153,6 +153,33 @@ func TestALimitThatOtherClientsHelpToFillIsNamed(t *testing.T) {
 	}
 }
 
+func TestALimitWithRoomIsNoCandidateInTheRunsOwnLab(t *testing.T) {
+	counted := &otherConnections{byListener: map[string]int{"SSL": 1}}
+	for _, c := range []struct {
+		limits string
+		others *otherConnections
+		left   int // clients that failed after their admission
+		want   string
+	}{
+		{"max.connections=500", counted, 0, "none"},
+		{"max.connections=118", counted, 0, MaxConnections},
+		{"max.connections=119", counted, 0, "none"},
+		{"max.connections=119", counted, 1, "? " + MaxConnections},
+		{"max.connections=500", nil, 0, "? " + MaxConnections},
+	} {
+		e := newEvidence(c.limits, evenly(117, 1000))
+		e.targets[0].exclusive = true
+		e.targets[0].others = c.others
+		e.addTimeout()
+		for range c.left {
+			e.addFailure(fleet.TimedOut, 0, 12*time.Second).TLS = time.Millisecond
+		}
+		if got := judgedLimit(e); got != c.want {
+			t.Errorf("verdict with %s, other sockets %v and %d that left = %q, want %q", c.limits, c.others, c.left, got, c.want)
+		}
+	}
+}
+
 func TestTargetsOnOneBrokerShareItsLimits(t *testing.T) {
 	for _, c := range []struct{ limit, secondCluster, want string }{
 		{"max.connections=700", "one", MaxConnections},
@@ -183,5 +210,17 @@ func TestARateIsNotNamedIfNoClientWaited(t *testing.T) {
 	e.steps = append(e.steps, stepEvidence{Step: Step{Want: 510, Connections: 510}, connecting: second})
 	if v := judge(e).verdict; v.Kind == EndLimit {
 		t.Errorf("verdict = %+v, although every client was admitted in a millisecond", v)
+	}
+}
+
+func TestAnotherAddressesLimitIsACandidateOnlyWhereNATIsPossible(t *testing.T) {
+	const override = "max.connections.per.ip.overrides 10.0.0.9"
+	for exclusive, want := range map[bool]string{false: "? " + override, true: "none"} {
+		e := newEvidence(override+"=20", evenly(20, 1000))
+		e.targets[0].exclusive = exclusive
+		e.addFailure(fleet.ClosedByBroker, time.Second, 2*time.Second)
+		if got := judgedLimit(e); got != want {
+			t.Errorf("verdict with exclusive %t = %q, want %q", exclusive, got, want)
+		}
 	}
 }

@@ -103,7 +103,7 @@ func newRun(o *Options) *run {
 	r.started = r.result.Started
 	for i := range o.Targets {
 		t := &o.Targets[i]
-		r.targets[t.Name] = &targetEvidence{name: t.Name, addr: t.Addr, pid: t.PID, proxy: t.Proxy}
+		r.targets[t.Name] = &targetEvidence{name: t.Name, addr: t.Addr, pid: t.PID, proxy: t.Proxy, exclusive: o.Exclusive}
 	}
 	if len(r.result.Target.PIDs) == 0 {
 		r.noteUnknown("memory, CPU time and file descriptor limit of the target: " +

@@ -46,6 +46,8 @@ type Options struct {
 	Product string
 	// Configs are the non-default configs that the target was started with. They are nil if they are not known.
 	Configs map[string]string
+	// Exclusive is set if the targets were started for this run, so that no other clients come and go.
+	Exclusive bool
 	// Targets get the connections in turn. There must be at least one.
 	Targets []Target
 	// Protocol, TLS and the credentials apply to all clients. TLS.Pin is replaced by each target's own.
