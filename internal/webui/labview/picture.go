@@ -136,7 +136,7 @@ func (r *reading) engines(name string) (names []string) {
 // subnet returns the box of a subnet. link is nil if the owner has not reported one.
 func subnet(s *topology.Subnet, link *netlab.LinkStatus) *box {
 	b := &box{Name: s.Name, Prefixes: s.Prefixes}
-	if !slices.ContainsFunc(s.Prefixes, func(p netip.Prefix) bool { return !p.IsSingleIP() }) {
+	if len(s.Prefixes) == 1 && s.Prefixes[0].IsSingleIP() {
 		b.Kind = "one address" // as behind NAT
 	}
 	switch {

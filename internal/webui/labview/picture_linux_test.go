@@ -56,6 +56,14 @@ func TestAnAddressBelongsToItsLongestPrefix(t *testing.T) {
 	g.Expect(p.Nodes[0].Peers).To(Equal([]peer{{"other addresses", 2}, {"subnets", 3}}))
 }
 
+func TestOnlyASubnetOfOneAddressIsMarked(t *testing.T) {
+	g, r := NewWithT(t), labOf(3)
+	r.Lab.Subnets[0].Prefixes = []netip.Prefix{netip.MustParsePrefix("10.0.0.1/32")}
+	r.Lab.Subnets[1].Prefixes = []netip.Prefix{netip.MustParsePrefix("fd00::1/128"), netip.MustParsePrefix("fd00::2/128")}
+	p := r.picture()
+	g.Expect([]bool{p.Subnets[0].Kind != "", p.Subnets[1].Kind != "", p.Subnets[2].Kind != ""}).To(Equal([]bool{true, false, false}))
+}
+
 func TestALargeLabIsCollapsedWithoutHidingCutsAndImpairedLinks(t *testing.T) {
 	g, r := NewWithT(t), labOf(200)
 	r.Status.Cuts = []netlab.Cut{{A: "broker1", B: "s150"}}
