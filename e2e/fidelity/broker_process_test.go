@@ -50,6 +50,7 @@ type brokerProcess struct {
 	cmd           *exec.Cmd
 	exited        chan struct{}
 	output        *kit.Log
+	logStart      int // the offset in output at which the latest process began
 
 	timeouts atomic.Int64 // the number of requests that got REQUEST_TIMED_OUT, or no response within [responseTimeout]
 
@@ -146,6 +147,7 @@ func (p *brokerProcess) start(properties []string) error {
 	}
 	p.cmd.Stdout, p.cmd.Stderr = p.output, p.output
 	p.cmd.Dir = p.dir
+	p.logStart = len(p.log())
 	killOnParentExit(p.cmd)
 	if err := p.cmd.Start(); err != nil {
 		return err
@@ -329,6 +331,10 @@ func (p *brokerProcess) awaitReady() error {
 // checkReady returns nil if the broker responds to Metadata and lists at least one broker. It uses the inter-broker
 // listener, or else the first listener, and logs in as root if that requires SASL.
 func (p *brokerProcess) checkReady() error {
+	// Kafka opens its listeners one after another. A connection to each would count towards its limits.
+	if p.name != "ours" && !strings.Contains(p.log()[p.logStart:], "Kafka Server started") {
+		return errors.New("not all listeners are open")
+	}
 	name := p.properties["inter.broker.listener.name"]
 	if _, ok := p.ports[name]; !ok {
 		name, _, _ = strings.Cut(p.properties["listeners"], "://")
