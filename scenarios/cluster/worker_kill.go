@@ -55,7 +55,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		run := s.Job(ctx, clientNet, netlab.Command{
 			Args: []string{
 				binary, "fleet", "run", "--bootstrap-server", bootstrap, "--topic", controlTopic, "--workers", "2",
-				"--target", bootstrap, "--connections", strconv.Itoa(connections),
+				"--brokers", bootstrap, "--connections", strconv.Itoa(connections),
 				"--client-id", clientID, "--behaviour", "metadata", "--hold", "10s", "--yes", "--format", "json",
 			},
 			Stdout: &stage.Lines{Each: func(line string) { stdout = append(stdout, line+"\n"...) }},
