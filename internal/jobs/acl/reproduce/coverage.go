@@ -23,6 +23,9 @@ type Coverage struct {
 // String returns "N of M ACLs exercised".
 func (c Coverage) String() string { return fmt.Sprintf("%d of %d ACLs exercised", c.Exercised, c.ACLs) }
 
+// withoutACLs says what a run did not check if its file has no ACLs.
+const withoutACLs = "the file has no ACLs, so none was tested"
+
 // GapKind classifies why an ACL is not exercised.
 type GapKind string
 

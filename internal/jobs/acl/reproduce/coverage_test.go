@@ -300,8 +300,8 @@ func TestARunPassesOnlyIfItExercisedOneOfItsACLs(t *testing.T) {
 			t.Errorf("with %s, Verdict() = %+v, want a pass to be %t", r.Coverage, v, passes)
 		}
 	}
-	if v := (&Run{Results: []Result{{Outcome: outcome.Passed}}}).Verdict(); v.Outcome != outcome.Passed {
-		t.Errorf("without ACLs, Verdict() = %+v, want a pass", v)
+	if v := (&Run{Results: []Result{{Outcome: outcome.Passed}}}).Verdict(); v.Outcome != outcome.Passed || !v.Partial {
+		t.Errorf("without ACLs, Verdict() = %+v, want a partial pass", v)
 	}
 }
 

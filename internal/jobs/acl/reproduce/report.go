@@ -24,7 +24,9 @@ func (r *Run) Report(title string) *report.Report {
 	total := newSpecReport(coverageSuite, r.Coverage.String(), location, outcome.Passed, "")
 	if err := r.doubt(); err != nil {
 		total = newSpecReport(coverageSuite, r.Coverage.String(), location, outcome.Inconclusive, err.Error())
-	} else if n := len(r.Coverage.NotExercised); n > 0 || r.Coverage.ACLs == 0 {
+	} else if r.Coverage.ACLs == 0 {
+		total = newSpecReport(coverageSuite, r.Coverage.String(), location, outcome.Skipped, withoutACLs)
+	} else if n := len(r.Coverage.NotExercised); n > 0 {
 		total = newSpecReport(coverageSuite, r.Coverage.String(), location, outcome.Skipped,
 			fmt.Sprintf("not exercised: %d", n))
 	}

@@ -42,9 +42,13 @@ func (r *Run) Verdict() outcome.Verdict {
 		return outcome.Verdict{Outcome: outcome.Failed, Reason: reason}.WithError(r.Err)
 	}
 	coversAll := r.Coverage.ACLs > 0 && r.Coverage.Exercised == r.Coverage.ACLs
+	coverage := r.Coverage.String()
+	if r.Coverage.ACLs == 0 {
+		coverage = "but " + withoutACLs
+	}
 	return outcome.Verdict{
 		Outcome: outcome.Passed,
-		Reason:  fmt.Sprintf("%d of %s as expected, %s", counts[outcome.Passed], decisions, r.Coverage),
+		Reason:  fmt.Sprintf("%d of %s as expected, %s", counts[outcome.Passed], decisions, coverage),
 		Partial: counts[outcome.Skipped] > 0 || !coversAll,
 	}.WithError(r.doubt())
 }
