@@ -3,10 +3,12 @@ package keystore
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha1" //nolint:gosec // JKS uses SHA-1
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 
 	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
 )
@@ -14,16 +16,24 @@ import (
 // loadJKS reads a JKS file. Without a password it skips the integrity check, as Java does.
 func loadJKS(content []byte, password string) (jks.KeyStore, error) {
 	store := jks.New(jks.WithOrderedAliases(), jks.WithCaseExactAliases())
-	if err := checkJKSLengths(content); err != nil {
+	body, err := jksBody(content)
+	if err != nil {
 		return store, err
 	}
-	// Without a password, ignore a digest mismatch. The library checks the digest only after it has read all entries,
-	// so the store is complete. It has no sentinel error for the mismatch, so match the text.
-	err := store.Load(bytes.NewReader(content), []byte(password))
-	if err != nil && (password != "" || err.Error() != "got invalid digest") {
+	if password == "" { // the library always checks the digest
+		content = slices.Concat(body, digestWithoutPassword(body))
+	}
+	if err := store.Load(bytes.NewReader(content), []byte(password)); err != nil {
 		return store, fmt.Errorf("%w (%w)", ErrPassword, err)
 	}
 	return store, nil
+}
+
+// digestWithoutPassword returns the digest that ends a JKS file whose password is empty.
+func digestWithoutPassword(body []byte) []byte {
+	const salt = "Mighty Aphrodite"                    // fixed by the format
+	sum := sha1.Sum(slices.Concat([]byte(salt), body)) //nolint:gosec // the format uses SHA-1
+	return sum[:]
 }
 
 // identitiesFromJKS returns the private keys with their chains, sorted by alias. An unusable key is skipped with a

@@ -17,9 +17,9 @@ const maxIterations = 5_000_000
 
 var errTruncated = errors.New("the file is damaged: an entry is truncated")
 
-// checkJKSLengths returns an error if a length in a JKS file exceeds the rest of the file, or an entry has an unknown
-// type. The format is that of sun.security.provider.JavaKeyStore.
-func checkJKSLengths(content []byte) error {
+// jksBody returns a JKS file up to its digest. It returns an error if a length exceeds the rest of the file, or an
+// entry has an unknown type. The format is that of sun.security.provider.JavaKeyStore.
+func jksBody(content []byte) ([]byte, error) {
 	const (
 		magicSize                     = 4
 		privateKeyTag, trustedCertTag = 1, 2
@@ -48,13 +48,13 @@ func checkJKSLengths(content []byte) error {
 		case trustedCertTag:
 			skipCertificate()
 		default:
-			return fmt.Errorf("the file is damaged: unknown entry type %d", tag)
+			return nil, fmt.Errorf("the file is damaged: unknown entry type %d", tag)
 		}
 	}
 	if r.truncated {
-		return errTruncated
+		return nil, errTruncated
 	}
-	return nil
+	return content[:len(content)-len(r.remaining)], nil
 }
 
 // lengthReader reads big-endian integers and skips bytes. After a read past the end, the "truncated" field is true and

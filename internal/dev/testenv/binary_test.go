@@ -34,7 +34,7 @@ func TestAChangedBinaryDiscardsCachedTestResults(t *testing.T) {
 				write("m/"+file, string(text))
 			}
 			dir := filepath.Dir(files[0])
-			write("m/go.mod", "module github.com/brokerlab/brokerlab\n\ngo 1.26\n")
+			write("m/go.mod", "module github.com/brokerlab/brokerlab\n\ngo 1.27\n")
 			write("m/"+dir+"/run_test.go", "package "+name+`
 				import ("os/exec"; "testing")
 				func TestRun(t *testing.T) { out, _ := exec.Command(Binary(t)).CombinedOutput(); t.Log(string(out)) }`)

@@ -76,7 +76,8 @@ func TestAComposeFileThatExpandsWithoutBoundIsRefused(t *testing.T) {
 		strings.Repeat(service+"---\n", 200):                                                            "limit: 16 MiB",
 		service + "    extends: {file: /dev/zero, service: a}\n":                                        "limit: 16 MiB",
 		service + "    extends: {file: f, service: kafka}\n":                                            "Circular reference",
-		service + "    extends: {file: [1], service: kafka}\n":                                          "wrong type",
+		service + "    extends: {file: [1], service: kafka}\n":                                          "must be a string",
+		strings.Repeat(service+"networks: {n: {ipam: {config: [{subnet: [1]}]}}}\n---\n", 2):            "wrong type",
 		service + "    user: !!int " + secret + "\n":                                                    "invalid Compose file",
 		service + "      KAFKA_SUPER_USERS: " + strings.Repeat("${A:-", 200) + strings.Repeat("}", 200): "more than 100 variables",
 	} {

@@ -21,7 +21,7 @@ func printHelp(c *cobra.Command, _ []string) {
 	sections := []helpSection{{"", summary}, {"Examples", c.Example}, {"", details}, {"Usage", usageLine(c)}}
 	sections = append(sections, commandLists(c)...)
 	sections = append(sections, flagLists(c)...)
-	sections = append(sections, helpSection{"Global Flags", c.InheritedFlags().FlagUsagesWrapped(textfmt.HelpWidth)})
+	sections = append(sections, helpSection{"Global Flags", flagUsages(c.InheritedFlags())})
 	if c.HasAvailableSubCommands() {
 		more := fmt.Sprintf(`Use "%s [command] --help" for more information about a command.`, c.CommandPath())
 		sections = append(sections, helpSection{"", more})
@@ -92,7 +92,7 @@ func flagLists(c *cobra.Command) []helpSection {
 				grouped[name] = true
 			}
 		}
-		lists = append(lists, helpSection{group.title + " flags", set.FlagUsagesWrapped(textfmt.HelpWidth)})
+		lists = append(lists, helpSection{group.title + " flags", flagUsages(set)})
 		otherTitle = "Other flags"
 	}
 	others := pflag.NewFlagSet(otherTitle, pflag.ContinueOnError)
@@ -101,7 +101,21 @@ func flagLists(c *cobra.Command) []helpSection {
 			others.AddFlag(f)
 		}
 	})
-	return append(lists, helpSection{otherTitle, others.FlagUsagesWrapped(textfmt.HelpWidth)})
+	return append(lists, helpSection{otherTitle, flagUsages(others)})
+}
+
+// flagUsages lists flags with their descriptions. A switch is shown by its name alone, as in Kafka's scripts.
+func flagUsages(flags *pflag.FlagSet) string {
+	shown := pflag.NewFlagSet(flags.Name(), pflag.ContinueOnError)
+	shown.SortFlags = flags.SortFlags
+	flags.VisitAll(func(f *pflag.Flag) {
+		plain := *f
+		if f.Value.Type() == "bool" {
+			plain.Value = struct{ pflag.Value }{f.Value} // hides IsBoolFlag, for which pflag adds [=true|false]
+		}
+		shown.AddFlag(&plain)
+	})
+	return shown.FlagUsagesWrapped(textfmt.HelpWidth)
 }
 
 // groupsKey returns the key of c in [flagGroups]: "acls" for both brokerlab acls and kafka-acls.sh.
