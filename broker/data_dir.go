@@ -2,7 +2,6 @@ package broker
 
 import (
 	"cmp"
-	"crypto/rand"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"uuid"
 
 	"github.com/gofrs/flock"
 
@@ -153,10 +153,7 @@ func (d *dataDir) unlock() error {
 // randomUUID returns a random UUID in Kafka's format: 22 characters of URL-safe base64 that do not start with a dash.
 func randomUUID() string {
 	for {
-		var b [16]byte
-		_, _ = rand.Read(b[:])  // crypto/rand.Read never returns an error
-		b[6] = b[6]&0x0f | 0x40 // UUID version 4
-		b[8] = b[8]&0x3f | 0x80 // UUID variant of RFC 4122
+		b := uuid.NewV4()
 		if s := base64.RawURLEncoding.EncodeToString(b[:]); !strings.HasPrefix(s, "-") {
 			return s
 		}

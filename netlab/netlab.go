@@ -581,15 +581,15 @@ func (l *Lab) resolveAddress(address string, v6 bool) (netip.AddrPort, error) {
 	if a, err := netip.ParseAddrPort(address); err == nil {
 		return a, nil
 	}
-	i := strings.LastIndexByte(address, ':')
-	if i < 0 {
+	host, portText, hasPort := strings.CutLast(address, ":")
+	if !hasPort {
 		return netip.AddrPort{}, fmt.Errorf("invalid address %q: want host:port", address)
 	}
-	port, err := strconv.ParseUint(address[i+1:], 10, 16)
+	port, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil {
 		return netip.AddrPort{}, fmt.Errorf("invalid address %q: want a port from 0 to 65535", address)
 	}
-	n, err := l.Node(address[:i])
+	n, err := l.Node(host)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}

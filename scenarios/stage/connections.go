@@ -255,12 +255,12 @@ func (s *Stage) Metrics(ctx context.Context) map[string]float64 {
 	series := map[string]float64{}
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
 		line := lines.Text()
-		i := strings.LastIndexByte(line, ' ')
-		if strings.HasPrefix(line, "#") || i < 0 {
+		name, value, ok := strings.CutLast(line, " ")
+		if strings.HasPrefix(line, "#") || !ok {
 			continue
 		}
-		if v, err := strconv.ParseFloat(line[i+1:], 64); err == nil {
-			series[line[:i]] = v
+		if v, err := strconv.ParseFloat(value, 64); err == nil {
+			series[name] = v
 		}
 	}
 	return series

@@ -1,8 +1,8 @@
 package api
 
 import (
-	"crypto/rand"
 	"slices"
+	"uuid"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,7 +38,7 @@ func createTopics() forwardHooks[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsRe
 				t := &resp.Topics[i]
 				// A topic that was only validated has no ID, so the response gets a random one.
 				if t.ErrorCode == 0 && t.TopicID == [16]byte{} {
-					_, _ = rand.Read(t.TopicID[:]) // crypto/rand.Read never returns an error.
+					t.TopicID = uuid.NewV4()
 				}
 				if t.ErrorCode == 0 && req.Version >= firstVersionWithConfigs &&
 					!c.isAuthorizedQuietly(acl.DescribeConfigs, acl.Topic, t.Topic) {

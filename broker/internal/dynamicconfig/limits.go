@@ -72,12 +72,12 @@ func parseCSVMap(name, text string) (entries [][2]string, err error) {
 		parts = parts[:len(parts)-1]
 	}
 	for _, entry := range parts {
-		colon := strings.LastIndexByte(entry, ':')
-		if colon < 0 {
+		key, item, ok := strings.CutLast(entry, ":")
+		if !ok {
 			return nil, refuse("Error parsing configuration property '%s': begin 0, end -1, length %d",
 				name, len(entry))
 		}
-		entries = append(entries, [2]string{strings.TrimSpace(entry[:colon]), strings.TrimSpace(entry[colon+1:])})
+		entries = append(entries, [2]string{strings.TrimSpace(key), strings.TrimSpace(item)})
 	}
 	return entries, nil
 }

@@ -1,8 +1,8 @@
 package engine
 
 import (
-	"crypto/rand"
 	"encoding/base64"
+	"uuid"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,8 +34,7 @@ func withMemberID(req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHe
 	if req.MemberID != "" {
 		return req
 	}
-	var id [16]byte
-	_, _ = rand.Read(id[:]) // never fails
+	id := uuid.NewV4()
 	out := *req
 	out.MemberID = base64.RawURLEncoding.EncodeToString(id[:])
 	return &out

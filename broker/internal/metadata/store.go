@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"uuid"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -281,8 +281,7 @@ func (s *Store) bootstrap(ctx context.Context, o Options) error {
 // with a dash, which a command line would take for a flag.
 func newClusterID() string {
 	for {
-		var id [16]byte
-		_, _ = rand.Read(id[:]) // never fails
+		id := uuid.NewV4()
 		if s := base64.RawURLEncoding.EncodeToString(id[:]); s[0] != '-' {
 			return s
 		}

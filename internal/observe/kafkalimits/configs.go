@@ -130,9 +130,9 @@ func (c Configs) Overrides() []HostLimit { return ParseOverrides(c.Text(PerIPOve
 func ParseOverrides(value string) []HostLimit {
 	var all []HostLimit
 	for entry := range strings.SplitSeq(value, ",") {
-		i := strings.LastIndex(entry, ":")
-		if n, err := strconv.ParseFloat(strings.TrimSpace(entry[i+1:]), 64); i > 0 && err == nil {
-			all = append(all, HostLimit{Host: strings.TrimSpace(entry[:i]), Value: n})
+		host, limit, _ := strings.CutLast(entry, ":")
+		if n, err := strconv.ParseFloat(strings.TrimSpace(limit), 64); host != "" && err == nil {
+			all = append(all, HostLimit{Host: strings.TrimSpace(host), Value: n})
 		}
 	}
 	return all

@@ -251,7 +251,7 @@ func parseResource(line string) (r rawACL, ok bool) {
 	text, hasEnd := strings.CutSuffix(text, ")`")
 	var hasName, hasPatternType bool
 	r.resourceType, text, hasName = strings.Cut(text, ", name=")
-	r.name, r.patternType, hasPatternType = cutLast(text, ", patternType=")
+	r.name, r.patternType, hasPatternType = strings.CutLast(text, ", patternType=")
 	linesJoined := strings.Contains(r.name, "for resource `")
 	return r, hasStart && hasEnd && hasName && hasPatternType && !linesJoined
 }
@@ -270,20 +270,11 @@ func parseEntry(text string) (r rawACL, ok bool) {
 	}
 	text, hasEnd := strings.CutSuffix(text, ")")
 	var hasPermission, hasOperation, hasHost bool
-	text, r.permission, hasPermission = cutLast(text, ", permissionType=")
-	text, r.operation, hasOperation = cutLast(text, ", operation=")
-	r.principal, r.host, hasHost = cutLast(text, ", host=")
+	text, r.permission, hasPermission = strings.CutLast(text, ", permissionType=")
+	text, r.operation, hasOperation = strings.CutLast(text, ", operation=")
+	r.principal, r.host, hasHost = strings.CutLast(text, ", host=")
 	linesJoined := strings.Contains(text, ", permissionType=") || strings.Contains(text, "(principal=")
 	return r, hasEnd && hasPermission && hasOperation && hasHost && !linesJoined
-}
-
-// cutLast is like [strings.Cut], but cuts at the last occurrence of the separator.
-func cutLast(text, separator string) (before, after string, ok bool) {
-	i := strings.LastIndex(text, separator)
-	if i < 0 {
-		return text, "", false
-	}
-	return text[:i], text[i+len(separator):], true
 }
 
 // formatListingHeader returns the line with which kafka-acls.sh --list introduces a resource pattern.

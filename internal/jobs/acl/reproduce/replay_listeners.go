@@ -144,8 +144,7 @@ func isNumber(text string) bool { return text != "" && strings.Trim(text, "01234
 func (r *replayPlanner) addressLimits() (limits []addressLimit, unusableCount int) {
 	isSeparator := func(c rune) bool { return c == ',' || c == ' ' }
 	for _, entry := range strings.FieldsFunc(r.config.Properties[overridesKey], isSeparator) {
-		colon := strings.LastIndexByte(entry, ':')
-		host, limit := entry[:max(colon, 0)], entry[colon+1:]
+		host, limit, _ := strings.CutLast(entry, ":")
 		if a, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil && isNumber(limit) {
 			limits = append(limits, addressLimit{host, limit, a.Unmap().WithZone("")})
 		} else {

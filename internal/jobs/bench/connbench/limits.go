@@ -45,11 +45,11 @@ func (l *LimitValue) isTotal() bool { return !l.isRate() && !l.isPerAddress() }
 
 // host returns the address or host name that a per-address limit is set for, or "" for the default of all addresses.
 func (l *LimitValue) host() string {
-	i := strings.LastIndex(l.Key, " ")
-	if i < 0 || l.Key == IPCreationRate+" of ip default" {
+	if l.Key == IPCreationRate+" of ip default" {
 		return ""
 	}
-	return l.Key[i+1:]
+	_, host, _ := strings.CutLast(l.Key, " ")
+	return host
 }
 
 // hostAddr returns the host as an address. The address is invalid for a host name and for the default.
