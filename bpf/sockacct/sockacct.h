@@ -144,9 +144,9 @@ struct conn_row {
  * No map uses these types. The variables keep them in the object's BTF, from which bpf2go generates
  * the Go types.
  */
-const struct conn_row *row_type __attribute__((unused));
-const enum verdict *verdict_type __attribute__((unused));
-const enum loss *loss_type __attribute__((unused));
+[[maybe_unused]] const struct conn_row *row_type;
+[[maybe_unused]] const enum verdict *verdict_type;
+[[maybe_unused]] const enum loss *loss_type;
 
 /*
  * conns: the state of each counted connection.

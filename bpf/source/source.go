@@ -13,7 +13,7 @@
 // affected.
 package source
 
-//go:generate go tool bpf2go -cc clang-14 -strip llvm-strip-14 -target bpfel source source.bpf.c -- -O2 -g -Wall -Werror -mcpu=v3 -I/usr/include/x86_64-linux-gnu
+//go:generate go tool bpf2go -cc clang-22 -strip llvm-strip-22 -target bpfel source source.bpf.c -- -std=gnu23 -O2 -g -Wall -Werror -mcpu=v3 -I/usr/include/x86_64-linux-gnu
 
 import (
 	"errors"
