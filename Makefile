@@ -131,7 +131,7 @@ deadcode: ## fail for functions that nothing reaches, or in internal packages on
 vet: ## go vet on all packages
 	$(GO) vet ./...
 
-generate: ## rebuild generated code: BPF objects (needs clang-14), the Java jars (JDK 17, make kafka), references in docs/
+generate: ## rebuild generated code: BPF objects (needs clang-22), the Java jars (JDK 25, make kafka), references in docs/
 	$(GO) generate ./...
 	$(MAKE) docs
 

@@ -34,7 +34,7 @@ install() {
 
 python_clients() {
 	command -v python3 >/dev/null || { echo "python3 is not installed"; return 1; }
-	python3 -c 'import sys; sys.exit(sys.version_info < (3, 10))' || { echo "$(python3 --version) is older than 3.10"; return 1; }
+	python3 -c 'import sys; sys.exit(sys.version_info < (3, 14))' || { echo "$(python3 --version) is older than 3.14"; return 1; }
 	# Tests take the folder for a complete installation, so it gets its name last. Its python survives that, but not its scripts.
 	local work=$into/venv.partial
 	python3 -m venv --clear "$work" || { rm -rf "$work"; return 1; }

@@ -23,7 +23,7 @@ check_go() {
 	exit 2
 }
 
-has_jdk17() { [[ $(javac -version 2>&1) =~ javac\ ([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge 17 ]; }
+has_jdk25() { [[ $(javac -version 2>&1) =~ javac\ ([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge 25 ]; }
 
 # has_java RELEASE looks where the sizing test looks.
 has_java() {
@@ -34,8 +34,8 @@ has_java() {
 	return 1
 }
 
-# check_long names a missing Java before it builds or downloads anything. It installs none, because a newer JDK
-# would become the default, and the Java jars are generated with JDK 17.
+# check_long names a missing Java before it builds or downloads anything. It installs none, because that could
+# change the machine's default Java.
 check_long() {
 	local release status=0 log=build/deps-long.log
 	for release in 17 25; do
@@ -82,7 +82,7 @@ want dot graphviz # the example of lab graph
 want haproxy haproxy # the load balancer examples
 command -v chromium-browser >/dev/null || command -v google-chrome >/dev/null || want chromium chromium fonts-dejavu-core # tests of pages
 python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3 python3-venv)
-has_jdk17 || missing+=(JDK)
+has_jdk25 || missing+=(JDK)
 if [ "${1:-}" = long-packages ]; then
 	want podman podman runc # runs the image
 	want dpkg-deb dpkg
@@ -100,7 +100,7 @@ leave_out() {
 	echo "deps: the tests need $1" >&2
 	exit 2
 }
-names=${missing[*]/JDK/a JDK 17 or later}
+names=${missing[*]/JDK/a JDK 25 or later}
 
 sudo=()
 [ "$(id -u)" = 0 ] || sudo=(sudo)
@@ -109,10 +109,10 @@ if ! command -v apt-get >/dev/null || ! scripts/as-root.sh --check; then
 fi
 "${sudo[@]}" apt-get update -qq || true # the packages may be in the sources that did respond
 jdk=default-jdk-headless
-if [[ $(apt-cache policy openjdk-17-jdk-headless) =~ Candidate:\ [0-9] ]]; then jdk=openjdk-17-jdk-headless; fi # the default may be 11
+if [[ $(apt-cache policy openjdk-25-jdk-headless) =~ Candidate:\ [0-9] ]]; then jdk=openjdk-25-jdk-headless; fi # the default may be older
 missing=("${missing[@]/JDK/$jdk}")
 [[ $(apt-cache policy chromium) =~ Candidate:\ [0-9] ]] || missing=("${missing[@]/#chromium/chromium-browser}") # Ubuntu's name
 echo "deps: installing ${missing[*]}"
 "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null ||
 	leave_out "these packages (apt-get failed; make deps tries again): $names"
-has_jdk17 || leave_out "a JDK 17 or later first in PATH (found: $(javac -version 2>&1))"
+has_jdk25 || leave_out "a JDK 25 or later first in PATH (found: $(javac -version 2>&1))"

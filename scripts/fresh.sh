@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Fails when a committed generated file is not what the code generates now: references in docs/, with clang-14 the
-# BPF objects, and with JDK 17 the Java agent and the config push jar.
+# Fails when a committed generated file is not what the code generates now: references in docs/, with clang-22 the
+# BPF objects, and with JDK 25 the Java agent and the config push jar.
 # Builds into a scratch folder, so that the tree is never changed by a check.
 set -euo pipefail
 tmp=$(mktemp -d)
@@ -16,14 +16,14 @@ scripts/docs.sh "$tmp/docs"
 for made in "$tmp"/docs/*; do
 	diff -u "docs/$(basename "$made")" "$made" || { echo "fresh: docs/$(basename "$made") is stale: run make docs" >&2; exit 1; }
 done
-if command -v clang-14 >/dev/null 2>&1 && command -v llvm-strip-14 >/dev/null 2>&1 && [ -e /usr/include/bpf/bpf_helpers.h ]; then
+if command -v clang-22 >/dev/null 2>&1 && command -v llvm-strip-22 >/dev/null 2>&1 && [ -e /usr/include/bpf/bpf_helpers.h ]; then
 	cp -r go.mod go.sum bpf "$tmp/"
 	(cd "$tmp" && go generate ./bpf/...)
 	diff -r bpf "$tmp/bpf" || { echo "fresh: the BPF objects are stale: run make generate" >&2; exit 1; }
 else
-	echo "not run: comparison of the BPF objects with their source (needs clang-14, llvm-14 and libbpf-dev)"
+	echo "not run: comparison of the BPF objects with their source (needs clang-22, llvm-22 and libbpf-dev)"
 fi
-if [[ $(javac -version 2>/dev/null) == "javac 17"* ]]; then
+if [[ $(javac -version 2>/dev/null) == "javac 25"* ]]; then
 	go -C internal/kafka/kafkaagent run ../../dev/jargen "$tmp/agent.jar"
 	cmp internal/kafka/kafkaagent/agent.jar "$tmp/agent.jar" || { echo "fresh: the Java agent is stale: run go generate ./internal/kafka/kafkaagent" >&2; exit 1; }
 	libs=$(realpath -m "${BROKERLAB_KAFKA_DIR:-build/kafka}/4.4.0/libs")
@@ -34,5 +34,5 @@ if [[ $(javac -version 2>/dev/null) == "javac 17"* ]]; then
 		echo "not run: comparison of the config push jar with its source (needs make kafka)"
 	fi
 else
-	echo "not run: comparison of the jars with their source (needs the javac of JDK 17)"
+	echo "not run: comparison of the jars with their source (needs the javac of JDK 25)"
 fi

@@ -23,6 +23,16 @@ jobs:
           - test-more PARTS="compile scenarios peers e2e"
     steps:
       - uses: actions/checkout@v7
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-node@v6
+        with:
+          node-version-file: e2e/clients/programs/kafkajs/package.json
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod

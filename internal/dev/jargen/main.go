@@ -1,5 +1,5 @@
 // Command jargen compiles the Java files of the current directory into the jar that its first argument names. A second
-// argument is a directory of jars to compile against. With the javac of JDK 17, the bytes depend only on these inputs.
+// argument is a directory of jars to compile against. With the javac of JDK 25, the bytes depend only on these inputs.
 package main
 
 import (
@@ -39,10 +39,10 @@ func run(ctx context.Context, args []string) error {
 	}
 	version, err := exec.CommandContext(ctx, "javac", "-version").Output()
 	if err != nil {
-		return fmt.Errorf("the jar needs the javac of JDK 17: %w", err)
+		return fmt.Errorf("the jar needs the javac of JDK 25: %w", err)
 	}
-	if !bytes.HasPrefix(version, []byte("javac 17")) {
-		return fmt.Errorf("the jar needs the javac of JDK 17 first in PATH, but found %s", bytes.TrimSpace(version))
+	if !bytes.HasPrefix(version, []byte("javac 25")) {
+		return fmt.Errorf("the jar needs the javac of JDK 25 first in PATH, but found %s", bytes.TrimSpace(version))
 	}
 	classes, err := os.MkdirTemp("", "jargen")
 	if err != nil {
