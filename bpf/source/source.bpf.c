@@ -126,11 +126,13 @@ int on_state(struct bpf_sock_ops *ctx)
 	struct client *c = id ? bpf_map_lookup_elem(&clients, id) : 0;
 	if (!c)
 		return ALLOW;
+	/* A relaxed add is the only atomic operation that the arm64 JIT has before Linux 5.18. */
 	if (op == BPF_SOCK_OPS_TCP_CONNECT_CB) {
-		__sync_fetch_and_add(&c->attempts, 1);
+		__atomic_fetch_add(&c->attempts, 1, __ATOMIC_RELAXED);
 		bpf_sock_ops_cb_flags_set(ctx, ctx->bpf_sock_ops_cb_flags | BPF_SOCK_OPS_STATE_CB_FLAG);
 	} else {
-		__sync_fetch_and_add(&c->open, (after == BPF_TCP_ESTABLISHED) - (before == BPF_TCP_ESTABLISHED));
+		int change = (after == BPF_TCP_ESTABLISHED) - (before == BPF_TCP_ESTABLISHED);
+		__atomic_fetch_add(&c->open, change, __ATOMIC_RELAXED);
 	}
 	return ALLOW;
 }
