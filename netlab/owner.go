@@ -425,7 +425,9 @@ func (o *Owner) handleConn(ctx context.Context, conn net.Conn) {
 		cancel()
 	}()
 	encoder := json.NewEncoder(conn)
-	err := o.handleRequest(ctx, req, func(progress string) { _ = encoder.Encode(controlResponse{Progress: progress}) })
+	err := o.handleRequest(ctx, req, func(progress string) {
+		_ = encoder.Encode(controlResponse{Progress: progress}) //nolint:errchkjson // fails only if the client has left
+	})
 	resp := controlResponse{Done: true}
 	if req.Op != opLink {
 		resp.Status = o.status()

@@ -300,7 +300,7 @@ func (r *propertyReader) readTLS(usesTLS bool, c *ClientConfig) *tls.Config {
 	}
 	c.Warnings = append(c.Warnings, warnings...)
 	if !verify {
-		config.InsecureSkipVerify, config.VerifyConnection = true, nil
+		config.InsecureSkipVerify, config.VerifyConnection = true, nil //nolint:gosec // the user's file asks for it
 		c.Warnings = append(c.Warnings,
 			"enable.ssl.certificate.verification is false: the broker's certificate is not verified")
 	}

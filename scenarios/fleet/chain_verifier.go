@@ -52,7 +52,7 @@ func (g *preparedGroup) tlsFor(serverName string) *tls.Config {
 	config := g.config.Clone()
 	config.ServerName = serverName
 	if verifier := g.verifier; verifier.roots != nil && !g.TLS.Resume {
-		config.InsecureSkipVerify = true // VerifyConnection does the verification instead
+		config.InsecureSkipVerify = true //nolint:gosec // VerifyConnection does the verification instead
 		config.VerifyConnection = func(s tls.ConnectionState) error {
 			return verifier.verify(serverName, s.PeerCertificates, time.Now())
 		}

@@ -82,7 +82,7 @@ func ClientConfig(o Options) (config *tls.Config, warnings []string, err error) 
 	addProblem(err)
 	switch {
 	case o.Endpoint == "":
-		config.InsecureSkipVerify = true // skips only the host name check, because VerifyConnection verifies the chain
+		config.InsecureSkipVerify = true //nolint:gosec // skips only the host name check: VerifyConnection verifies the chain
 		config.VerifyConnection = func(s tls.ConnectionState) error { return tlsparams.VerifyChain(s, config.RootCAs) }
 	case !strings.EqualFold(o.Endpoint, "https"):
 		addProblem(propertyError("ssl.endpoint.identification.algorithm",
@@ -131,7 +131,7 @@ func (o Options) setVersionsAndSuites(c *tls.Config) (warnings []string, err err
 		c.MinVersion = tls.VersionTLS13
 	}
 	if !useTLS13 {
-		c.MaxVersion = tls.VersionTLS12
+		c.MaxVersion = tls.VersionTLS12 //nolint:gosec // ssl.enabled.protocols asks for it
 	}
 	return warnings, nil
 }

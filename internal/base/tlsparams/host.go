@@ -16,7 +16,7 @@ func ForHost(config *tls.Config, host string) *tls.Config {
 	if _, err := netip.ParseAddr(c.ServerName); err == nil || c.InsecureSkipVerify {
 		return c // Java never compares an IP address with the common name
 	}
-	c.InsecureSkipVerify = true // VerifyConnection checks the chain and the name
+	c.InsecureSkipVerify = true //nolint:gosec // VerifyConnection checks the chain and the name
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		if err := VerifyChain(s, c.RootCAs); err != nil {
 			return err

@@ -30,11 +30,11 @@ func userOptions(users []topology.User) string {
 
 // withOptions appends options to a login module. They replace earlier ones of the same name.
 func withOptions(module, options string) string {
-	end := strings.LastIndexByte(module, ';')
-	if end < 0 { // the broker reports that
+	body, _, hasEnd := strings.CutLast(module, ";")
+	if !hasEnd { // the broker reports that
 		return module
 	}
-	return module[:end] + options + ";"
+	return body + options + ";"
 }
 
 func jaasName(mechanism string) string { return strings.ToLower(mechanism) + ".sasl.jaas.config" }
