@@ -116,10 +116,14 @@ func readJSONLines[T any](
 func decodeLine(text []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
-	if err := d.Decode(into); err != nil {
+	err := d.Decode(into)
+	if _, ok := errors.AsType[*json.SyntaxError](err); ok {
+		_, err = texttable.JSONMistake(text)
+	}
+	if err != nil {
 		return err
 	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+	if _, err = d.Token(); !errors.Is(err, io.EOF) {
 		return errors.New("text follows the object")
 	}
 	return checkUniqueKeys(json.NewDecoder(bytes.NewReader(text)))

@@ -2,13 +2,14 @@ package snapshot
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/texttable"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 )
 
@@ -209,14 +210,23 @@ func (p *parser) rows(d *document, offset int64) error {
 // invalid describes an error of the decoder in the value that begins at offset.
 func (p *parser) invalid(offset int64, err error) error {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return p.at(offset, fmt.Errorf("%s has an invalid value (%s): %s", cmp.Or(wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], "the entry"), wrong.Value, source))
+		return p.at(offset, fmt.Errorf("%s has an invalid value (%s): %s", fieldName(wrong.Field), wrong.Value, source))
 	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return p.at(int64(len(p.text)-p.start), errors.New("the snapshot ends in the middle of a document: it was cut off, so save it again"))
+	_, isSyntax := errors.AsType[*json.SyntaxError](err)
+	isCutOff := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+	if !isSyntax && !isCutOff { // a type has refused its value
+		return p.at(offset, fmt.Errorf("invalid JSON: %w", err))
 	}
-	// The offsets of a decoder that has returned tokens are not those of its input.
-	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(p.text[p.start:], &struct{}{})); ok {
-		offset = max(syntax.Offset-1, 0)
+	at, mistake := texttable.JSONMistake(p.text[p.start:])
+	return fmt.Errorf("%s:%d: %w", p.name, p.line+texttable.LineAt(p.text[p.start:], at), mistake)
+}
+
+// fieldName returns the last name in a path such as "errors.0.nodeId", which also has the indexes of arrays.
+func fieldName(path string) string {
+	for _, part := range slices.Backward(strings.Split(path, ".")) {
+		if strings.Trim(part, "0123456789") != "" {
+			return part
+		}
 	}
-	return p.at(offset, fmt.Errorf("invalid JSON: %w", err))
+	return "the entry"
 }

@@ -149,6 +149,20 @@ func TestEveryProblemOfAFileIsReportedWithItsLine(t *testing.T) {
 	}
 }
 
+func TestADamagedTerraformStateIsRefusedAtTheLineOfItsMistake(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"{\"version\":4,\n\"resources\":[]}\n\n\n}\n":              "f:5: invalid JSON",
+		"{\"version\":4,\n\"lineage\":\"abc,\n\"resources\":[]}\n": "f:2: invalid JSON",
+		"{\"version\":4,\n\"resources\":[],\n":                     "f:2: the JSON is cut off",
+		"{\"version\":4,\n\"resources\":[\n{\"type\":":             "f:3: the JSON is cut off",
+	} {
+		if _, err := Read(strings.NewReader(text), "f", Terraform); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Read(%q) = %v, want %q", text, err, want)
+		}
+	}
+}
+
 func TestHostileFilesAreRefusedWithABoundedError(t *testing.T) {
 	t.Parallel()
 	for _, f := range Formats() {

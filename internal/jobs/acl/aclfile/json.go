@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
 // jsonRow is one ACL in the format jsonl.
@@ -86,16 +87,11 @@ func (e *syntaxError) Error() string { return e.err.Error() }
 
 func (e *syntaxError) Unwrap() error { return e.err }
 
-// newSyntaxError adds the offset in the file to an error from a JSON decoder. The start parameter is the offset in the
-// file at which the decoder's input begins.
-func newSyntaxError(start int, d *json.Decoder, err error) *syntaxError {
-	if errors.Is(err, io.EOF) {
-		err = io.ErrUnexpectedEOF
-	}
-	if s, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return &syntaxError{start + int(s.Offset), err}
-	}
-	return &syntaxError{start + int(d.InputOffset()), err}
+// newSyntaxError returns the first mistake of a text that a JSON decoder has refused. The start parameter is the offset
+// of the text in the file.
+func newSyntaxError(text []byte, start int) *syntaxError {
+	offset, err := texttable.JSONMistake(text)
+	return &syntaxError{start + offset, err}
 }
 
 // forEachElement calls visit with each element of the JSON array in text, and with the element's offset in the file.
@@ -116,7 +112,7 @@ func forEachChild(text []byte, start int, opening json.Delim, visit func(string,
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	token, err := decoder.Token()
 	if err != nil {
-		return newSyntaxError(start, decoder, err)
+		return newSyntaxError(text, start)
 	}
 	if token != opening {
 		return &syntaxError{start, fmt.Errorf("want %v", opening)}
@@ -125,23 +121,23 @@ func forEachChild(text []byte, start int, opening json.Delim, visit func(string,
 		key := ""
 		if opening == '{' {
 			if token, err = decoder.Token(); err != nil {
-				return newSyntaxError(start, decoder, err)
+				return newSyntaxError(text, start)
 			}
 			key, _ = token.(string)
 		}
 		var part json.RawMessage
 		if err = decoder.Decode(&part); err != nil {
-			return newSyntaxError(start, decoder, err)
+			return newSyntaxError(text, start)
 		}
 		partEnd := start + int(decoder.InputOffset())
 		visit(key, part, partEnd-len(part))
 	}
 	// Read the closing bracket, which must be followed by the end of the text.
 	if _, err = decoder.Token(); err != nil {
-		return newSyntaxError(start, decoder, err)
+		return newSyntaxError(text, start)
 	}
 	if _, err = decoder.Token(); !errors.Is(err, io.EOF) {
-		return &syntaxError{start + int(decoder.InputOffset()), errors.New("unexpected text after the document")}
+		return newSyntaxError(text, start)
 	}
 	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"io"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
 // forEachJSONDocument is [yamlReader.forEachDocument] for a series of JSON values. It avoids the YAML parser, which is
@@ -17,9 +19,10 @@ func (y *yamlReader) forEachJSONDocument(text []byte, f func(root *yaml.Node)) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	for !y.stopped() {
 		var document json.RawMessage
+		start := int(d.InputOffset())
 		if err := d.Decode(&document); err != nil {
 			if !errors.Is(err, io.EOF) {
-				y.reportJSONError(&lines, err)
+				y.reportJSONError(&lines, newSyntaxError(text[start:], start))
 			}
 			return
 		}
@@ -45,14 +48,13 @@ func (y *yamlReader) forEachJSONDocument(text []byte, f func(root *yaml.Node)) {
 	}
 }
 
-// reportJSONError rejects the file for an error of the JSON decoder. Any error other than a syntax error is taken to
-// mean that the text is cut off.
-func (y *yamlReader) reportJSONError(lines *lineCounter, err error) {
-	if syntaxErr, ok := errors.AsType[*json.SyntaxError](err); ok {
-		y.reject(lines.lineAt(int(syntaxErr.Offset)-1), "invalid JSON: %v", err)
+// reportJSONError rejects the file at the line of a mistake in its JSON.
+func (y *yamlReader) reportJSONError(lines *lineCounter, err *syntaxError) {
+	if errors.Is(err, texttable.ErrJSONCutOff) {
+		y.rejectWithAdvice(lines.lineAt(err.offset), "%v", err)
 		return
 	}
-	y.rejectWithAdvice(lines.lineAt(len(lines.text)-1), "the JSON is cut off: save it again")
+	y.reject(lines.lineAt(err.offset), "%v", err)
 }
 
 // jsonParser converts JSON that is known to be valid to YAML nodes.

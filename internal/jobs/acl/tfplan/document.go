@@ -159,8 +159,9 @@ func decode(name string, content []byte) (*document, error) {
 	}
 	var d document
 	if err = json.Unmarshal(text, &d); err != nil {
-		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-			name += fmt.Sprint(":", 1+bytes.Count(text[:max(syntax.Offset-1, 0)], []byte("\n")))
+		if _, ok := errors.AsType[*json.SyntaxError](err); ok {
+			offset, mistake := texttable.JSONMistake(text)
+			return nil, fmt.Errorf("%s:%d: invalid Terraform plan: %w. %s", name, texttable.LineAt(text, offset), mistake, Advice)
 		}
 		return nil, fmt.Errorf("%s: invalid Terraform plan: %w. %s", name, err, Advice)
 	}

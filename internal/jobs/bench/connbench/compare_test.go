@@ -141,7 +141,7 @@ func TestASavedRunIsReadHoweverItWasStoredOrRefusedWithTheCause(t *testing.T) {
 		"UTF-16":          {utf16, ""},
 		"empty":           {"", "the file is empty"},
 		"several runs":    {"[" + text + "]", "JSON array"},
-		"cut off":         {strings.Join(strings.SplitAfter(text, "\n")[:4], ""), "line 5: invalid JSON"},
+		"cut off":         {strings.Join(strings.SplitAfter(text, "\n")[:4], ""), "line 4: the JSON is cut off"},
 		"quoted number":   {strings.Replace(text, `"cpus": 2`, `"cpus": "2"`, 1), `line 8: unexpected string in "host.cpus"`},
 		"no programs":     {strings.Replace(text, `"programs"`, `"x"`, 1), "target.programs"},
 	} {

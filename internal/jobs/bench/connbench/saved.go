@@ -45,12 +45,12 @@ func decodeResult(text []byte) (*Result, error) {
 	}
 	var r Result
 	if err := json.Unmarshal(text, &r); err != nil {
-		line := func(offset int64) int { return 1 + bytes.Count(text[:min(offset, int64(len(text)))], []byte("\n")) }
-		if e, ok := errors.AsType[*json.SyntaxError](err); ok {
-			return nil, fmt.Errorf("line %d: invalid JSON: %w", line(e.Offset), err)
+		if _, ok := errors.AsType[*json.SyntaxError](err); ok {
+			offset, mistake := texttable.JSONMistake(text)
+			return nil, fmt.Errorf("line %d: %w", texttable.LineAt(text, offset), mistake)
 		}
 		if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			return nil, fmt.Errorf("line %d: unexpected %s in %q: %s", line(e.Offset), e.Value, e.Field, want)
+			return nil, fmt.Errorf("line %d: unexpected %s in %q: %s", texttable.LineAt(text, int(e.Offset)), e.Value, e.Field, want)
 		}
 		return nil, err
 	}
