@@ -175,7 +175,7 @@ func TestInvalidPropertiesAreReported(t *testing.T) {
 		{"no samples", "quota.window.num=0", "quota.window.num: 0: Value must be at least 1"},
 		{"no time", "quota.window.size.seconds=0", "quota.window.size.seconds: 0: Value must be at least 1"},
 		{"overrides of an unknown host", "max.connections.per.ip.overrides=127.0.0.1:1,no-such-host.invalid:5", "max.connections.per.ip.overrides: unknown host: no-such-host.invalid"},
-		{"overrides without a count", "max.connections.per.ip.overrides=localhost", "max.connections.per.ip.overrides: Error parsing configuration property 'max.connections.per.ip.overrides': begin 0, end -1, length 9"},
+		{"overrides without a count", "max.connections.per.ip.overrides=localhost", "max.connections.per.ip.overrides: Error parsing configuration property 'max.connections.per.ip.overrides': Range [0, -1) out of bounds for length 9"},
 		{"overrides with a strange host", "max.connections.per.ip.overrides=[::1]:3", "max.connections.per.ip.overrides contains invalid addresses : [::1]"},
 		{"delegation tokens", "delegation.token.secret.key=s3cr3t", "delegation.token.secret.key: delegation tokens are not supported"},
 		{"callback handler", "listener.name.plaintext.plain.sasl.server.callback.handler.class=com.example.X", "would change who can connect"},

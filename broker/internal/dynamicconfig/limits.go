@@ -74,7 +74,7 @@ func parseCSVMap(name, text string) (entries [][2]string, err error) {
 	for _, entry := range parts {
 		key, item, ok := strings.CutLast(entry, ":")
 		if !ok {
-			return nil, refuse("Error parsing configuration property '%s': begin 0, end -1, length %d",
+			return nil, refuse("Error parsing configuration property '%s': Range [0, -1) out of bounds for length %d",
 				name, len(entry))
 		}
 		entries = append(entries, [2]string{strings.TrimSpace(key), strings.TrimSpace(item)})

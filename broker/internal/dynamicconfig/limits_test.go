@@ -22,7 +22,7 @@ func TestPerIPOverridesAllowTrailingCommas(t *testing.T) {
 	}
 	for _, text := range []string{",127.0.0.1:5", "127.0.0.1:5,,127.0.0.2:5"} {
 		values := dynamicconfig.Merge(nil, nil, map[string]string{dynamicconfig.PerIPOverrides: text})
-		const want = "Error parsing configuration property 'max.connections.per.ip.overrides': begin 0, end -1, length 0"
+		const want = "Error parsing configuration property 'max.connections.per.ip.overrides': Range [0, -1) out of bounds for length 0"
 		if _, err := values.PerIP(); err == nil || err.Error() != want {
 			t.Errorf("PerIP() of %q = %v, want %s", text, err, want)
 		}
