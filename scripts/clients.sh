@@ -33,11 +33,13 @@ install() {
 }
 
 python_clients() {
-	command -v python3 >/dev/null || { echo "python3 is not installed"; return 1; }
-	python3 -c 'import sys; sys.exit(sys.version_info < (3, 14))' || { echo "$(python3 --version) is older than 3.14"; return 1; }
+	local python
+	python=python$(cat .python-version)
+	"$python" --version >/dev/null 2>&1 || python=python3 # pip names a library that has no wheel for it
+	command -v "$python" >/dev/null || { echo "python3 is not installed"; return 1; }
 	# Tests take the folder for a complete installation, so it gets its name last. Its python survives that, but not its scripts.
 	local work=$into/venv.partial
-	python3 -m venv --clear "$work" || { rm -rf "$work"; return 1; }
+	"$python" -m venv --clear "$work" || { rm -rf "$work"; return 1; }
 	"$work/bin/python" -m pip install --quiet --no-input --disable-pip-version-check --retries 2 --timeout 20 \
 		--only-binary :all: --requirement "$programs/requirements.txt" || { rm -rf "$work"; return 1; }
 	mv "$work" "$into/venv"
