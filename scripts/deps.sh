@@ -25,7 +25,7 @@ check_go() {
 
 has_jdk25() { [[ $(javac -version 2>&1) =~ javac\ ([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge 25 ]; }
 
-# has_java RELEASE looks where the sizing test looks.
+# has_java RELEASE looks where the long tests look.
 has_java() {
 	local java
 	for java in /usr/lib/jvm/*/bin/java; do
@@ -41,7 +41,7 @@ check_long() {
 	for release in 17 25; do
 		has_java $release && continue
 		status=2
-		echo "deps: the sizing test needs Java $release in /usr/lib/jvm"
+		echo "deps: the long tests need Java $release in /usr/lib/jvm"
 		echo "deps: install openjdk-$release-jdk-headless, or unpack a JDK $release from https://adoptium.net there"
 	done >&2
 	scripts/as-root.sh || status=2

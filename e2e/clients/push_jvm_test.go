@@ -86,7 +86,7 @@ func startPushJVM(t *testing.T, env *buildEnv, version string) *pushJVM {
 	if strings.HasPrefix(version, "4.") {
 		command = slices.DeleteFunc(command, func(arg string) bool { return strings.HasPrefix(arg, "-Dlog4j.") })
 	}
-	cmd := exec.CommandContext(t.Context(), command[0], command[1:]...)
+	cmd := exec.CommandContext(t.Context(), kit.JavaForSASL(t, version), command[1:]...)
 	in, err := cmd.StdinPipe()
 	must(t, err)
 	out, err := cmd.StdoutPipe()

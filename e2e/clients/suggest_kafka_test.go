@@ -54,6 +54,7 @@ type kafkaListener struct {
 func startAuditedKafka(t *testing.T, env *buildEnv, version string, users []string, extraListeners ...kafkaListener) *auditedKafka {
 	t.Helper()
 	kafka := kit.NeedKafka(t, version)
+	kafka.Java = kit.JavaForSASL(t, version)
 	k := &auditedKafka{env: env, dir: t.TempDir(), address: fmt.Sprint("127.0.0.1:", kit.FreePort())}
 	controller := fmt.Sprint("127.0.0.1:", kit.FreePort())
 	var accounts strings.Builder

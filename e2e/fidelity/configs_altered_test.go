@@ -64,6 +64,7 @@ func TestAlterConfigsRequestsAreValidatedLikeKafka(t *testing.T) {
 		"bad client authentication":      incrementalAlter(true, brokerResource, "1", setTo("listener.name.ssl.ssl.client.auth", "perhaps")),
 		"addresses":                      incrementalAlter(true, brokerResource, "1", setTo("max.connections.per.ip.overrides", "127.0.0.1:5,localhost:6")),
 		"an address without a number":    incrementalAlter(true, brokerResource, "1", setTo("max.connections.per.ip.overrides", "127.0.0.1")),
+		"a listener without a protocol":  incrementalAlter(true, brokerResource, "1", setTo("listener.security.protocol.map", "PLAINTEXT")),
 		"an address that is none":        incrementalAlter(true, brokerResource, "1", setTo("max.connections.per.ip.overrides", "a b:5")),
 		"an address's number":            incrementalAlter(true, brokerResource, "1", setTo("max.connections.per.ip.overrides", "127.0.0.1:x")),
 		"an IPv6 address":                incrementalAlter(true, brokerResource, "1", setTo("max.connections.per.ip.overrides", "::1:5")),

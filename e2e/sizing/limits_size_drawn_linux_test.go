@@ -3,9 +3,6 @@ package sizing
 import (
 	"fmt"
 	"math/rand/v2"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -75,22 +72,8 @@ func (c *sizeCase) environment(t *testing.T) map[string]string {
 		heap += fmt.Sprintf(" -XX:MaxDirectMemorySize=%dm", c.directMiB)
 	}
 	return map[string]string{
-		"JAVA_HOME": needJavaHome(t, c.java), "KAFKA_HEAP_OPTS": heap, "KAFKA_JVM_PERFORMANCE_OPTS": c.collector,
+		"JAVA_HOME": kit.NeedJavaHome(t, c.java), "KAFKA_HEAP_OPTS": heap, "KAFKA_JVM_PERFORMANCE_OPTS": c.collector,
 	}
-}
-
-// needJavaHome returns the directory of an installed JDK of a feature release, or skips the test.
-func needJavaHome(t *testing.T, release int) string {
-	t.Helper()
-	programs, _ := filepath.Glob("/usr/lib/jvm/*/bin/java")
-	version := regexp.MustCompile(fmt.Sprintf(`"%d[."+]`, release))
-	for _, java := range programs {
-		if out, _ := exec.CommandContext(t.Context(), java, "-fullversion").CombinedOutput(); version.Match(out) {
-			return filepath.Dir(filepath.Dir(java))
-		}
-	}
-	t.Skipf("missing dependency: Java %d is not installed in /usr/lib/jvm", release)
-	return ""
 }
 
 // size sizes and verifies the case's broker. It reports whether a broker that starts got no proposal.

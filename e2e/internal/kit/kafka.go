@@ -17,6 +17,7 @@ const KafkaClusterID = "MkU3OEVBNTcwNTJENDM2Qg"
 // Kafka is an installed release of Apache Kafka.
 type Kafka struct {
 	Libs string // the absolute path of the directory with its jars
+	Java string // the program that runs it
 }
 
 // FindKafka looks for a release in BROKERLAB_KAFKA_DIR if that is set. Otherwise it looks in the repository's
@@ -33,7 +34,7 @@ func FindKafka(version string) (Kafka, error) {
 		libs := filepath.Join(dir, version, "libs")
 		if jars, _ := filepath.Glob(filepath.Join(libs, "kafka_*-"+version+".jar")); len(jars) > 0 {
 			abs, err := filepath.Abs(libs)
-			return Kafka{Libs: abs}, err
+			return Kafka{Libs: abs, Java: "java"}, err
 		}
 	}
 	return Kafka{}, fmt.Errorf("no Apache Kafka %s in %s: make kafka fetches it", version, strings.Join(dirs, " or "))
@@ -59,7 +60,7 @@ func QuickJVM() []string {
 
 // Command returns the command line that runs a main class of the release, such as kafka.Kafka.
 func (k Kafka) Command(jvmOptions []string, class string, args ...string) []string {
-	return slices.Concat([]string{"java"}, jvmOptions, []string{"-cp", k.Libs + "/*", class}, args)
+	return slices.Concat([]string{k.Java}, jvmOptions, []string{"-cp", k.Libs + "/*", class}, args)
 }
 
 // Format formats the data directories of a server.properties file. args are further flags of kafka-storage.sh format.
