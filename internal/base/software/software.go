@@ -4,5 +4,5 @@ package software
 // Name and Version are what `brokerlab version` prints, and what the commands send to brokers (KIP-511).
 const (
 	Name    = "brokerlab"
-	Version = "0.10.0"
+	Version = "0.11.0"
 )
