@@ -7,7 +7,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 )
 
-// The right sides are what Java 17 prints for a certificate with that subject.
+// The right sides are what Java 25 prints for a certificate with that subject.
 func TestCanonicalIsWhatKafkaPrints(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -23,6 +23,8 @@ func TestCanonicalIsWhatKafkaPrints(t *testing.T) {
 		`1.2.840.113549.1.9.1=#0C03614062`:      `1.2.840.113549.1.9.1=#0c03614062`,
 		`SERIALNUMBER=42,T=a_b,S=Bern`:          `2.5.4.5=#13023432,2.5.4.12=#0c03615f62,ST=Bern`,
 		`OID.2.5.4.3=#0c0161`:                   `CN=a`,
+		`CN=#1e0a007300760063005f0031`:          `CN=svc_1`, // a BMPString
+		`CN=#14035a6feb`:                        `CN=Zoë`,   // a T61String
 	} {
 		got, err := principal.Canonical(text)
 		if err != nil || got != want {

@@ -65,9 +65,6 @@ func TestRulesMapSubjectsAsKafkaDoes(t *testing.T) {
 		for i, dn := range goldenSubjects {
 			got, err := m.Map(dn)
 			want := c.Names[i]
-			if strings.Contains(c.Rules, `\b`) && strings.Contains(dn, "Ä") {
-				continue // \b is ASCII-only in Go and from Java 19 on, but the golden file comes from Java 17
-			}
 			switch {
 			case len(want) == 1:
 				if err != nil || got != *want[0] {

@@ -5,6 +5,9 @@ import (
 	"encoding/hex"
 	"slices"
 	"strings"
+
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/unicode"
 )
 
 // attribute is one type and value of a relative distinguished name. The raw value keeps the ASN.1 string type, which
@@ -17,9 +20,9 @@ type attribute struct {
 // relativeSET is a relative distinguished name. The suffix SET makes encoding/asn1 decode it as an ASN.1 SET.
 type relativeSET []attribute
 
-// Subject formats a certificate's DER-encoded subject in RFC 2253 form, exactly as Java's X500Principal.getName does.
-// The components appear in reverse order, unknown attributes and non-string values appear as #hex, and some characters
-// are escaped although RFC 2253 does not require it.
+// Subject formats a certificate's DER-encoded subject in RFC 2253 form, exactly as X500Principal.getName of Java 25
+// does. The components appear in reverse order, unknown attributes and non-string values appear as #hex, and some
+// characters are escaped although RFC 2253 does not require it.
 //
 // It returns "" for an empty subject and for invalid DER, which [crypto/x509.ParseCertificate] rejects anyway.
 func Subject(rawSubject []byte) string {
@@ -76,19 +79,31 @@ func (a attribute) write(b *strings.Builder) {
 		b.WriteString(a.Type.String())
 	}
 	b.WriteByte('=')
-	isString := false
-	if a.Value.Class == asn1.ClassUniversal {
-		switch a.Value.Tag {
-		case asn1.TagPrintableString, asn1.TagUTF8String, asn1.TagT61String, asn1.TagIA5String, asn1.TagGeneralString, asn1.TagBMPString:
-			isString = true
-		}
-	}
+	text, isString := decodeString(a.Value)
 	if typeKeyword == "" || !isString {
 		b.WriteString("#" + hex.EncodeToString(a.Value.FullBytes))
 		return
 	}
-	// Java decodes the bytes of every string type as UTF-8.
-	writeEscaped(b, []rune(string(a.Value.Bytes)))
+	writeEscaped(b, []rune(string(text)))
+}
+
+// decodeString returns a value as UTF-8, if Java prints its type as text. The decoders do not fail: like Java's, they
+// replace invalid bytes.
+func decodeString(value asn1.RawValue) (text []byte, isString bool) {
+	if value.Class != asn1.ClassUniversal {
+		return nil, false
+	}
+	switch value.Tag {
+	case asn1.TagUTF8String:
+		text = value.Bytes
+	case asn1.TagBMPString:
+		text, _ = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewDecoder().Bytes(value.Bytes)
+	case asn1.TagPrintableString, asn1.TagT61String, asn1.TagIA5String, asn1.TagGeneralString:
+		text, _ = charmap.ISO8859_1.NewDecoder().Bytes(value.Bytes)
+	default:
+		return nil, false
+	}
+	return text, true
 }
 
 func writeEscaped(b *strings.Builder, text []rune) {

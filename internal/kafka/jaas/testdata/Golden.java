@@ -1,6 +1,6 @@
 // Golden prints what Apache Kafka 4.4.0's own classes answer to mapping rules
 // (rules.json) and JAAS texts (jaas.json), partly composed at random from a fixed
-// seed. With org.apache.kafka:kafka_2.13:4.4.0 on the class path:
+// seed. On Java 25, with org.apache.kafka:kafka_2.13:4.4.0 on the class path:
 //
 //   java -cp "$CP" Golden.java rules > ../../principal/testdata/rules.json
 //   java -cp "$CP" Golden.java jaas > jaas.json

@@ -1,5 +1,5 @@
 // Names prints names.json: how Java's X500Principal.getName writes subjects, given
-// as DER, most of them composed at random from a fixed seed.
+// as DER, most of them composed at random from a fixed seed. Run it on Java 25.
 //
 //   java Names.java > names.json
 import java.io.ByteArrayOutputStream;
