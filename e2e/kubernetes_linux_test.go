@@ -200,7 +200,7 @@ func TestTheManifestsFindALimitFromTwoWorkersWhateverStartsFirst(t *testing.T) {
 	}, []string{"broker", "--from-env"})
 	c.data["target"] = map[string]string{
 		"bootstrap-server": "10.87.0.1:9092",
-		"client.properties": "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n" +
+		"client.properties": "bootstrap.servers=10.87.0.1:9092\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n" +
 			"sasl.jaas.config=" + login + `username="till" password="s3cret";`,
 	}
 	c.data["fleet"] = fleetSecret(t)

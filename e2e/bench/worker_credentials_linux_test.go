@@ -36,6 +36,49 @@ func TestARunDoesNotStartIfAWorkerLacksTheClientsCredentials(t *testing.T) {
 	}
 }
 
+func TestAWorkerLogsInOnlyAtTheClusterOfItsOwnFile(t *testing.T) {
+	t.Parallel()
+	other := harness.StartBroker(t)
+	topics := other.Address("PLAINTEXT")
+	ownLogin := func(protocol string, b *harness.Broker) string {
+		return harness.ReadFile(t, b.ClientProperties(t, protocol, false))
+	}
+	b := harness.StartBroker(t)
+	peer := harness.StartBroker(t, "advertised.listeners=PLAINTEXT://"+b.Address("PLAINTEXT")+",SASL_PLAINTEXT://"+b.Address("SASL_PLAINTEXT"))
+	plain, encrypted := ownLogin("SASL_PLAINTEXT", b), ownLogin("SASL_SSL", b)
+	bothCAs := harness.WriteFile(t, b.Dir, "both.pem", harness.ReadFile(t, b.PKI.CA)+harness.ReadFile(t, other.PKI.CA))
+	for name, c := range map[string]struct {
+		listener, worker string
+		status           int
+	}{
+		"its-bootstrap-server": {"SASL_PLAINTEXT", plain + "bootstrap.servers=" + b.Address("SASL_PLAINTEXT"), 0},
+		"an-advertised-broker": {"SASL_PLAINTEXT", plain + "bootstrap.servers=" + peer.Address("SASL_PLAINTEXT"), 0},
+		"its-trust-store":      {"SASL_SSL", encrypted, 0},
+		"another-cluster":      {"SASL_PLAINTEXT", plain + "bootstrap.servers=" + other.Address("SASL_PLAINTEXT"), 2},
+		"no-cluster":           {"SASL_PLAINTEXT", plain, 2},
+		"another-trusted-one": {
+			"SASL_SSL", encrypted + "ssl.truststore.location=" + bothCAs + "\nbootstrap.servers=" + other.Address("SASL_SSL"), 2,
+		},
+		"no-verification": {
+			"SASL_SSL", "security.protocol=SASL_SSL\nsasl.mechanisms=PLAIN\nsasl.username=alice\nsasl.password=alice-secret\n" +
+				"enable.ssl.certificate.verification=false\nssl.ca.location=" + b.PKI.CA, 2,
+		},
+	} {
+		coordinator := harness.WriteFile(t, b.Dir, name+"-coordinator.properties", ownLogin(c.listener, b))
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			file := harness.WriteFile(t, b.Dir, name+".properties", c.worker)
+			harness.Start(t, "fleet", "worker", "--bootstrap-server", topics, "--topic", name, "--name", "north", "--brokers-config", file)
+			got := harness.Brokerlab(t, "fleet", "run", "--bootstrap-server", topics, "--topic", name, "--brokers", b.Address(c.listener),
+				"--brokers-config", coordinator, "--connections", "2", "--hold", "0")
+			got.Expect(t, c.status)
+			if c.status != 0 {
+				got.Expect(t, 2, "north", "bootstrap.servers")
+			}
+		})
+	}
+}
+
 func TestOnlyAPasswordThatALabMadeUpGoesToTheWorkers(t *testing.T) {
 	t.Parallel()
 	lab := harness.UpLab(t, "broker", t.TempDir(), `

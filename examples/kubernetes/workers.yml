@@ -1,5 +1,6 @@
 # The workers open the benchmark's connections. Each pod has one address, and so about 28,000 ports for each broker.
-# They read the credentials for the cluster under test from the Secret "target", as the Job does.
+# They read the credentials for the cluster under test from the Secret "target", as the Job does. If its
+# client.properties has a password, add that cluster's bootstrap.servers to it: the workers log in nowhere else.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: fleet-client}

@@ -53,7 +53,8 @@ clients, and report the results. The worker serves one run after another until i
 member of a consumer group. The topic's cluster need not be the one that the clients connect to.
 
 No password or private key is sent through the topic. If the clients need one, give the worker its own with
---brokers-config. It is used only with that file's protocol and mechanism, and for brokers that its trust store accepts.
+--brokers-config. It is used only with that file's protocol and mechanism, in the cluster of its bootstrap.servers, and for
+brokers that its trust store accepts. A file with a password needs bootstrap.servers, unless it has TLS with a trust store.
 
 The worker closes its clients when the run ends, when the coordinator is gone, or when the topic has been unreachable for 30
 seconds. It logs the start and end of each assignment.
