@@ -36,6 +36,9 @@ type Entry struct {
 	Line       int // where the entry begins, counted from 1
 	// Lines is Value with a line feed before each continuation line. It is "" for an entry of one line.
 	Lines string
+	// IsStrayPEM marks a line of PEM data that became an entry because the line above it lacks its backslash. Its key
+	// may be a part of a private key, and must not be shown.
+	IsStrayPEM bool
 }
 
 // SyntaxError is content that Java refuses, or that is not ISO 8859-1 text.
@@ -89,6 +92,7 @@ func Parse(name string, content []byte) (*File, error) {
 		f.warn(1, "the file begins with a UTF-8 byte order mark, which Kafka reads as part of the first key, "+
 			"so that a setting on this line has no effect; save the file without the mark")
 	}
+	var pem pemTracker
 	for _, line := range logicalLines(content) {
 		rawKey, rawValue := splitEntry(line.text)
 		key, keyOK := unescape(rawKey)
@@ -100,13 +104,14 @@ func Parse(name string, content []byte) (*File, error) {
 			f.warn(line.number, label(key)+`the text looks like UTF-8, but Kafka reads this file as ISO 8859-1, `+
 				`one character for each byte; write characters outside ASCII as \uXXXX`)
 		}
-		if _, twice := f.lastIndex[key]; twice && label(key) != "" {
+		isStrayPEM := pem.isStray(line.text)
+		if _, twice := f.lastIndex[key]; twice && !isStrayPEM && label(key) != "" {
 			f.warn(line.number, label(key)+"given before at "+f.Where(key)+"; the last value is used")
 		}
 		f.lastIndex[key] = len(f.Entries)
 		f.Entries = append(f.Entries, Entry{
 			Key: key, Value: value, Line: line.number,
-			Lines: line.valueLines(rawValue),
+			Lines: line.valueLines(rawValue), IsStrayPEM: isStrayPEM,
 		})
 	}
 	return f, nil

@@ -143,7 +143,8 @@ func (m *image) set(key string, v container.Variable) {
 		m.problems = append(m.problems, syntax)
 		return
 	}
-	for _, e := range file.Entries {
+	entries := m.withoutStrayPEM(file.Entries, func(javaprops.Entry) string { return place(v) })
+	for _, e := range entries {
 		if e.Key != "" {
 			m.Settings[e.Key] = Setting{
 				Value: e.Value, Where: place(v), Line: v.Line, Unknown: v.Unknown, FromDotEnv: v.FromDotEnv,
@@ -151,7 +152,7 @@ func (m *image) set(key string, v container.Variable) {
 			}
 		}
 	}
-	if len(file.Entries) > 1 {
+	if len(entries) > 1 {
 		m.warn(place(v), "%s: Kafka reads each further line of the value as another property; end the lines with a backslash", v.Name)
 	}
 	if strings.ContainsFunc(v.Value, func(r rune) bool { return r > '~' }) {

@@ -168,8 +168,9 @@ func isEnvironmentFile(text string, isProperty func(key string) bool) bool {
 
 func fromProperties(file *javaprops.File) *File {
 	f := &File{Settings: map[string]Setting{}, Warnings: file.Warnings}
-	for _, e := range file.Entries {
-		where := fmt.Sprintf("%s:%d", file.Name, e.Line)
+	placeOf := func(e javaprops.Entry) string { return fmt.Sprintf("%s:%d", file.Name, e.Line) }
+	for _, e := range f.withoutStrayPEM(file.Entries, placeOf) {
+		where := placeOf(e)
 		switch {
 		case e.Key != "":
 			f.Settings[e.Key] = Setting{Value: e.Value, Where: where, Line: e.Line, lines: e.Lines}

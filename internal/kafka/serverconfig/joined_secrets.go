@@ -9,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
@@ -68,7 +69,24 @@ func (f *File) CutJoinedSecrets() {
 	}
 }
 
-// Joined returns the values that [File.CutJoinedSecrets] has cut.
+// withoutStrayPEM leaves out the lines of PEM data that a missing backslash has made entries, with a warning for the
+// property above them. Kafka has only a part of that property's value.
+func (f *File) withoutStrayPEM(entries []javaprops.Entry, placeOf func(javaprops.Entry) string) []javaprops.Entry {
+	var kept []javaprops.Entry
+	for i, e := range entries {
+		switch {
+		case !e.IsStrayPEM:
+			kept = append(kept, e)
+		case i > 0 && !entries[i-1].IsStrayPEM:
+			key := entries[i-1].Key
+			f.warn(placeOf(e), "%s: %s", key, javaprops.StrayPEM)
+			f.joined = append(f.joined, Refusal{Key: key, Where: placeOf(e), Why: javaprops.StrayPEM})
+		}
+	}
+	return kept
+}
+
+// Joined returns the values that a stray or missing backslash has damaged, as far as [File.CutJoinedSecrets] has run.
 func (f *File) Joined() []Refusal { return f.joined }
 
 // withoutJoinedValue ends the value of a key after the key of the first property in it. A secret's own value stays

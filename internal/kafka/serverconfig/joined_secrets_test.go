@@ -2,6 +2,8 @@ package serverconfig_test
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -74,6 +76,32 @@ func TestAPropertyThatIsJoinedToAPathIsRefused(t *testing.T) {
 		file.CutJoinedSecrets()
 		if joined := file.Joined(); len(joined) != 1 || joined[0].Key != "log.dirs" {
 			t.Errorf("joined = %v, want log.dirs of %q", joined, text)
+		}
+	}
+}
+
+func TestOnlyPEMLinesWithoutBackslashesAreLeftOut(t *testing.T) {
+	t.Parallel()
+	const key = "-----BEGIN PRIVATE KEY-----\nAB+/\nQw==\n-----END PRIVATE KEY-----"
+	for pem, mistakes := range map[string]int{
+		strings.ReplaceAll(key, "\n", " \\\n  "): 0,
+		strings.ReplaceAll(key, "\n", `\n`):      0,
+		key:                                      1,
+		"\n" + key:                               1,
+		strings.ReplaceAll(key, "\n", "\r\n"):    1,
+		strings.ReplaceAll(key, "\n", "\\n\n"):   1,
+		strings.Replace(key, "/\n", "/ \\\n", 1): 1,
+		strings.Split(key, "\n-----END")[0]:      1,
+		strings.Replace(key, "\n", "\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\n", 1): 1,
+	} {
+		text := "node.id=1\nssl.keystore.key=" + pem + "\nlisteners=SSL://:9093\nport=9093\n"
+		file, err := serverconfig.Parse("f", []byte(text), serverconfig.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := []string{"listeners", "node.id", "port", "ssl.keystore.key"}
+		if got := slices.Sorted(maps.Keys(file.Settings)); !slices.Equal(got, want) || len(file.Joined()) != mistakes {
+			t.Errorf("Parse(%q) = %v with %v, want %v with %d mistakes", text, got, file.Joined(), want, mistakes)
 		}
 	}
 }

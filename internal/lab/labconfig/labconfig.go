@@ -38,8 +38,8 @@ func Check(lab *topology.Lab) (warnings []string, err error) {
 	return warnings, nil
 }
 
-// joinedLines names the values of a node's config-file that have a stray backslash, which is a likely cause of a
-// refusal.
+// joinedLines names the values of a node's config-file that have a stray or missing backslash, which is a likely cause
+// of a refusal.
 func joinedLines(n *topology.Node) []string {
 	var lines []string
 	if file := FileOf(n); file != nil {

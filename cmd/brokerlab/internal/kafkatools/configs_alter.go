@@ -33,6 +33,9 @@ func (o *configsOptions) configsToSet(env cli.Env) (map[string]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("--add-config-file: %w", err)
 		}
+		if i := slices.IndexFunc(p.Entries, func(e javaprops.Entry) bool { return e.IsStrayPEM }); i >= 0 {
+			return nil, fmt.Errorf("--add-config-file: %s:%d: %s", file, p.Entries[i].Line, javaprops.StrayPEM)
+		}
 		for _, w := range p.Warnings {
 			fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", textfmt.Printable(w))
 		}
