@@ -103,6 +103,8 @@ func TestNoSecretOfAUserReachesAnOutputAFileAReportOrATopic(t *testing.T) {
 		"client and server properties": useSecretsOfARunningBroker,
 		"lab and scenario files":       useSecretsOfALabFile,
 		"configs of a gate":            useSecretsOfAGate,
+		"a key without backslashes":    useAKeyWithoutBackslashes,
+		"variables with plain names":   useVariablesWithPlainNames,
 		"scripts":                      useSecretsOfAScript,
 		"the request log":              useTheRequestLog,
 	} {
@@ -208,6 +210,57 @@ func useSecretsOfAGate(s *leakSearch) {
 		s.run(0, "lab validate gate-%d.yaml --format json", i)
 		s.run(0, "run gate-%[1]d.yaml --target brokerlab --report run-%[1]d", i)
 		s.run(0, "bench connections --properties %s --target brokerlab --steps 4 --settle 0 --save bench-%[2]d.json --report bench-%[2]d.html", file, i)
+	}
+}
+
+func useAKeyWithoutBackslashes(s *leakSearch) {
+	// Each of these lines would pass for the name of a property.
+	key := "-----BEGIN PRIVATE KEY-----\nMARKER+/1\nMARKER2\nQmarker==\n-----END PRIVATE KEY-----"
+	s.signs = append(s.signs, "Qmarker")
+	const listeners = "listeners=SSL://:9093\ninter.broker.listener.name=SSL\nssl.keystore.type=PEM"
+	compose := "services:\n  kafka:\n    image: apache/kafka:4.3.0\n    environment:\n      KAFKA_LISTENERS: PLAINTEXT://:9092\n" +
+		"      KAFKA_SSL_KEYSTORE_KEY: |"
+	b := harness.StartBroker(s.T)
+	for i, file := range []string{
+		s.input("same-line.properties", listeners, "ssl.keystore.key="+key, "max.connections=10"),
+		s.input("next-line.properties", listeners, "ssl.keystore.key=", key),
+		s.input("one-backslash.properties", listeners, "ssl.keystore.key="+strings.Replace(key, "\n", " \\\n", 1)),
+		s.input("cut-off.properties", listeners, "ssl.keystore.key="+strings.TrimSuffix(key, "-----END PRIVATE KEY-----")),
+		s.input("compose.yaml", compose+strings.ReplaceAll("\n"+key, "\n", "\n        ")),
+	} {
+		lab := []string{"name: key", "subnets: {dc: {cidr: 10.1.0.0/24}}", "nodes: {b: {kind: broker, config-file: " + file + "}}"}
+		scenario := append(slices.Clone(lab), "clients: {a: {count: 1}}", "steps: [{connect: a, until: {connected: 1}}]")
+		s.run(0, "lab validate %s --format json", s.input(fmt.Sprintf("lab-%d.yaml", i), lab...))
+		s.run(2, "lab validate %s --format json", s.input(fmt.Sprintf("scenario-%d.yaml", i), scenario...))
+		if strings.HasSuffix(file, ".properties") {
+			s.run(1, "configs --bootstrap-server %s --alter --broker 1 --add-config-file %s", b.Address("PLAINTEXT"), file)
+		}
+	}
+}
+
+func useVariablesWithPlainNames(s *leakSearch) {
+	harness.NeedRoot(s.T)
+	s.signs = append(s.signs, "73519046")
+	scenario := s.input("scenario.yaml",
+		"name: "+harness.LabName("secrets"),
+		"vars: {u: x, g: x, s: x, n: x, j: x, e: x, c: x, pods: 1}",
+		"subnets: {dc: {cidr: 10.1.0.0/24}}",
+		"users: {till: {password: $u}}",
+		"nodes:",
+		"  b: {kind: broker, config: {listener.name.sasl_ssl.plain.sasl.jaas.config: '"+plainModule+`user_db="$j";'}}`,
+		"  x: {kind: exec, cmd: [sh, -c, 'trap exit TERM; sleep 600 & wait', --password, $c], env: {TOKEN: $e}}",
+		"clients: {a: {count: $pods, listener: SASL_PLAINTEXT, user: till, password: $g, mechanism: SCRAM-SHA-512}}",
+		"steps:",
+		"  - {connect: a, until: {connected: 1}}",
+		"  - {password: {till: $s}}",
+		"  - {use-password: {a: $n}, assert: {connected: 2}}")
+	const vars = "--var u=73519046 --var g=73519046 --var s=MARKER-s --var n=MARKER-n --var n=MARKER-other --var j=MARKER-j " +
+		"--var e=MARKER-e --var c=MARKER-c --var pods=1"
+	s.run(0, "lab validate %s --format json %s", scenario, vars)
+	s.run(2, "lab validate %s --var u=MARKER --var u=MARKER", scenario)
+	s.run(1, "run %s --report run %s", scenario, vars)
+	if report := harness.ReadFile(s.T, s.outputs+"/run/report.json"); !strings.Contains(report, "pods=1") {
+		s.Errorf("report.json lacks pods=1, which is no secret")
 	}
 }
 

@@ -249,6 +249,8 @@ type decoder struct {
 	*reporter
 	unreadable []string // the paths of values that could not be decoded
 	literal    bool     // true while decoding a value in which variables are not replaced
+	// purpose is the key that says what the current value is for: see [VariableUse].
+	purpose string
 }
 
 // rejectValue reports a problem with the value at path, and marks the value as unreadable.
@@ -326,6 +328,7 @@ func (d *decoder) decodeStruct(path string, n ast.Node, dest reflect.Value, dept
 			d.reportUnknownKey(e, dest)
 			continue
 		}
+		d.purpose = e.key
 		switch e.key {
 		case varsKey: // declareVars has decoded this key already.
 		case acceptedKey:
@@ -371,7 +374,11 @@ func (d *decoder) decodeMap(path string, n ast.Node, dest reflect.Value, depth i
 		return
 	}
 	dest.Set(reflect.MakeMap(dest.Type()))
+	hasPasswords := d.purpose == "password" || d.purpose == "use-password" // its keys are users or groups
 	for _, e := range entries {
+		if !hasPasswords {
+			d.purpose = e.key
+		}
 		if d.vars.occursIn(e.key) {
 			d.rejectValue(e.path, "key %.100q has a variable: only values can have one", e.key)
 			continue
@@ -425,6 +432,7 @@ func (d *decoder) decodeScalar(path string, n ast.Node, dest reflect.Value) {
 	}
 	text := scalarText(n)
 	if !d.literal {
+		d.vars.recordUse(d.purpose, text)
 		text = d.substitute(path, text)
 	}
 	switch dest.Kind() {

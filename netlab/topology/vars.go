@@ -37,8 +37,14 @@ var (
 // Variable is an entry under a file's "vars" key.
 type Variable struct {
 	Value    string
-	Used     bool // a value or a command in the file refers to it
-	Exported bool // the file has a program, which may read it from its environment
+	Uses     []VariableUse // the values and commands of the file that refer to it
+	Exported bool          // the file has a program, which may read it from its environment
+}
+
+// VariableUse is a value that refers to a variable.
+type VariableUse struct {
+	Key  string // what the value is for, such as password or max.connections; in a command, the word before it
+	Text string // the value as it is written
 }
 
 // variables holds the state of a file's variables while the file is parsed.
@@ -63,15 +69,18 @@ func (v *variables) occursIn(text string) bool {
 	return slices.ContainsFunc(referencePattern.FindAllString(text, -1), v.isDeclared)
 }
 
-// markUsed records that the variable of a reference is used, and returns its value. It returns "" for an undeclared
-// variable.
-func (v *variables) markUsed(ref string) string {
-	variable, declared := v.declared[referredName(ref)]
-	if declared {
-		variable.Used = true
-		v.declared[referredName(ref)] = variable
+// recordUse adds a value to the uses of the declared variables that it refers to.
+func (v *variables) recordUse(key, text string) {
+	use := VariableUse{Key: key, Text: text}
+	for _, ref := range referencePattern.FindAllString(text, -1) {
+		variable, declared := v.declared[referredName(ref)]
+		isEscaped := strings.HasPrefix(ref, "$$")
+		isRepeated := len(variable.Uses) > 0 && variable.Uses[len(variable.Uses)-1] == use
+		if declared && !isEscaped && !isRepeated {
+			variable.Uses = append(variable.Uses, use)
+			v.declared[referredName(ref)] = variable
+		}
 	}
-	return variable.Value
 }
 
 // notANumberHint returns a suffix for the error about text that is not a number, if the text has a variable reference.
@@ -174,7 +183,7 @@ func (d *decoder) substitute(path, text string) string {
 		if strings.HasPrefix(ref, "$$") {
 			return ref[1:]
 		}
-		value := d.vars.markUsed(ref)
+		value := d.vars.declared[referredName(ref)].Value
 		d.vars.usedAt[path] = append(d.vars.usedAt[path], referredName(ref))
 		d.vars.insertedBytes += len(value)
 		if d.vars.insertedBytes > maxFileBytes {
@@ -205,15 +214,17 @@ func (d *decoder) decodeCommand(e mappingEntry, dest reflect.Value, depth int) {
 	d.decodeValue(e.path, e.value, dest, depth)
 	d.literal = false
 	args, _ := reflect.TypeAssert[Strings](dest)
+	previous := ""
+	for word := range strings.FieldsSeq(strings.Join(args, " ")) {
+		d.vars.recordUse(previous, word)
+		previous = word
+	}
 	for i, arg := range args {
 		path := fmt.Sprintf("%s[%d]", e.path, i)
 		switch {
 		case !d.vars.occursIn(arg):
 			d.substitute(e.path, arg) // called only to warn of misspellings
-		case len(args) == 1 || expectsScript(args[:i]):
-			for _, ref := range referencePattern.FindAllString(arg, -1) {
-				d.vars.markUsed(ref)
-			}
+		case len(args) == 1 || expectsScript(args[:i]): // the shell replaces them
 		case referencePattern.FindString(arg) == arg:
 			args[i] = d.substitute(path, arg)
 		default:

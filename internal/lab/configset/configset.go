@@ -18,7 +18,10 @@ import (
 const Hidden = "[hidden]"
 
 // Config is a broker config and its value.
-type Config struct{ Key, Value string }
+type Config struct {
+	Key, Value string
+	IsSecret   bool // the value is a secret, whatever its key and its text suggest
+}
 
 // String is c as KEY=VALUE.
 func (c Config) String() string { return c.Key + "=" + c.Value }
@@ -28,7 +31,8 @@ func (c Config) Shown() Config {
 	described, known := kafkaconfig.Resolve(c.Key)
 	namedAsSecret := !known && (configpush.Sensitive(c.Key, 0) || serverconfig.HasJoinedSecret(c.String()))
 	holdsSecret := configpush.SensitiveValue(c.String()) || serverconfig.HasJoinedSecret(c.Value)
-	if described.Sensitive() || namedAsSecret || holdsSecret {
+	isSecretKey := described.Sensitive() || namedAsSecret
+	if c.IsSecret || isSecretKey || holdsSecret {
 		c.Value = Hidden
 	}
 	return c
@@ -50,7 +54,34 @@ func Parse(texts []string) (Set, error) {
 		}
 		set = append(set, Config{Key: key, Value: value})
 	}
+	if err := CheckRuns("--set", set); err != nil {
+		return nil, err
+	}
 	return set, nil
+}
+
+// MaxRuns is the limit on the runs of one file or target that repeated keys give.
+const MaxRuns = 1000
+
+// CheckRuns refuses sets whose values have more than [MaxRuns] combinations together. flags names them in the error.
+func CheckRuns(flags string, sets ...Set) error {
+	runs := 1
+	var repeated []string
+	for _, s := range sets {
+		for _, key := range s.keys() {
+			values := len(s.choices(key))
+			if values == 1 {
+				continue
+			}
+			runs *= values
+			repeated = append(repeated, fmt.Sprintf("%d of %s", values, key))
+			if runs > MaxRuns {
+				return fmt.Errorf("%s: each combination of values is a run, and %s give %d (limit: %d): compare fewer values",
+					flags, strings.Join(repeated, ", "), runs, MaxRuns)
+			}
+		}
+	}
+	return nil
 }
 
 // String is the configs as KEY=VALUE, separated by commas.
@@ -119,6 +150,7 @@ type Run struct {
 }
 
 // Runs returns a run for each combination of values; the last key changes fastest. An empty set has one run.
+// The set must have passed [CheckRuns].
 func (s Set) Runs() []Run {
 	runs := []Run{{}}
 	for _, key := range s.keys() {

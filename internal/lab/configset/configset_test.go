@@ -68,3 +68,24 @@ func TestSecretsAreHiddenAndOtherSecurityConfigsAreShown(t *testing.T) {
 		}
 	}
 }
+
+func TestThousandsOfRunsAreRefusedBeforeTheyAreListed(t *testing.T) {
+	var tenEach []string
+	for _, key := range "abcdefghijklmnopqrstuvwxyz" {
+		for _, value := range "0123456789" {
+			tenEach = append(tenEach, string(key)+"="+string(value))
+		}
+	}
+	threeKeys := parse(t, strings.Join(tenEach[:30], " ")+" other=1")
+	if got := len(threeKeys.Runs()); got != MaxRuns {
+		t.Errorf("three keys with ten values give %d runs, want %d", got, MaxRuns)
+	}
+	if err := CheckRuns("--var", threeKeys, parse(t, "a=1 a=2")); err == nil {
+		t.Error("CheckRuns of 2,000 runs in two sets = nil, want an error")
+	}
+	for _, count := range []int{32, 70, len(tenEach)} {
+		if _, err := Parse(tenEach[:count]); err == nil {
+			t.Errorf("Parse of %d values = nil, want an error", count)
+		}
+	}
+}

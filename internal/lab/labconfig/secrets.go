@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
@@ -32,6 +33,7 @@ func WithoutSecrets(written *topology.Lab) *topology.Lab {
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
 		n.Config = maps.Clone(n.Config)
+		maps.DeleteFunc(n.Config, func(key, _ string) bool { return !javaprops.Printable(key) }) // a line of a secret
 		for key, value := range n.Config {
 			if mayHoldSecret(key, value) || isPluginText(key, value) {
 				n.Config[key] = hide(value, true)
@@ -39,7 +41,7 @@ func WithoutSecrets(written *topology.Lab) *topology.Lab {
 		}
 		n.Env = maps.Clone(n.Env)
 		for name, value := range n.Env {
-			n.Env[name] = hide(value, mayHoldSecret(name, value))
+			n.Env[name] = hide(value, mayHoldSecret(name, value) || IsSecret(lab.Vars[name]))
 		}
 		words := n.Cmd
 		n.Cmd = slices.Clone(words)
@@ -48,6 +50,13 @@ func WithoutSecrets(written *topology.Lab) *topology.Lab {
 		}
 	}
 	return lab
+}
+
+// IsSecret reports whether a lab file uses a variable in a password, or in another value that output hides.
+func IsSecret(v topology.Variable) bool {
+	return slices.ContainsFunc(v.Uses, func(use topology.VariableUse) bool {
+		return mayHoldSecret(use.Key, use.Text) || secretName.MatchString(use.Key)
+	})
 }
 
 // isPluginText reports whether a config has text that only a plugin or an identity provider gives a meaning.

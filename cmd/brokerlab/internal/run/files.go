@@ -140,7 +140,7 @@ func (o *runOptions) load(env cli.Env, files []string, target *stage.Product) ([
 	if err != nil {
 		return nil, fmt.Errorf("--implements: %w", err)
 	}
-	variants, warnings, err := inputs.Read(files, o.vars)
+	variants, warnings, err := inputs.Read(files, o.vars, set...)
 	if err != nil {
 		return nil, err
 	}

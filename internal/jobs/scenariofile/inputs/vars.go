@@ -26,7 +26,7 @@ func parseVars(texts []string) (configset.Set, error) {
 		case value == configset.Hidden:
 			return nil, fmt.Errorf("--var %s: %s stands for a secret that was not printed: put in its value", name, value)
 		case slices.Contains(vars, v):
-			return nil, fmt.Errorf("--var %s is given twice", v.Shown())
+			return nil, fmt.Errorf("--var %s is given twice with the same value", name)
 		}
 		vars = append(vars, v)
 	}
@@ -76,11 +76,15 @@ func (v *Variant) CheckSet(set configset.Set) error {
 }
 
 // Read returns each file once for each combination of the variables that it declares. An invalid file is a variant with an error.
-// assignments are the values of --var. Read itself fails for a variable that can have no effect.
-func Read(files, assignments []string) (all []Variant, warnings []string, _ error) {
+// assignments are the values of --var. Read itself fails for a variable that can have no effect, and for too many
+// runs of a file, together with those of set.
+func Read(files, assignments []string, set ...configset.Config) (all []Variant, warnings []string, _ error) {
 	vars, invalid := parseVars(assignments)
 	if invalid != nil {
 		return nil, nil, invalid
+	}
+	if err := configset.CheckRuns("--var", vars, set); err != nil {
+		return nil, nil, err
 	}
 	for _, file := range files {
 		all = append(all, variants(file, vars)...)
@@ -104,6 +108,9 @@ func variants(file string, vars configset.Set) []Variant {
 		_, declared := lab.Vars[v.Key]
 		return !declared
 	})
+	for i := range own {
+		own[i].IsSecret = labconfig.IsSecret(lab.Vars[own[i].Key])
+	}
 	var all []Variant
 	for i, run := range own.Runs() {
 		if i > 0 {
@@ -134,7 +141,7 @@ func checkEffect(name string, all []Variant) (warnings []string, _ error) {
 		switch variable, declared := v.Lab.Vars[name]; {
 		case !declared:
 			warnings = append(warnings, fmt.Sprintf("--var %s does not apply to %s, which does not declare it", name, v.File))
-		case variable.Used:
+		case len(variable.Uses) > 0:
 		case variable.Exported:
 			warnings = append(warnings, fmt.Sprintf("%s never uses $%s: --var changes only the environment of its programs", v.File, name))
 		default:
