@@ -1,12 +1,12 @@
 module example.com/suites
 
-go 1.26.8
+go 1.27.0
 
 require (
-	github.com/IBM/sarama v1.62.0
+	github.com/IBM/sarama v1.63.0
 	github.com/brokerlab/brokerlab v0.0.0
-	github.com/onsi/ginkgo/v2 v2.37.0
-	github.com/onsi/gomega v1.47.1
+	github.com/onsi/ginkgo/v2 v2.40.4
+	github.com/onsi/gomega v1.47.9
 	github.com/segmentio/kafka-go v0.4.51
 )
 

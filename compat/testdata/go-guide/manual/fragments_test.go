@@ -1,4 +1,4 @@
-// This file has the Go code that the manual of 0.9.0 shows in fragments, tables and sentences. It is only compiled.
+// This file has the Go code that the manual of 0.10.0 shows in fragments, tables and sentences. It is only compiled.
 
 package configpush_test
 
@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 	"github.com/segmentio/kafka-go"
@@ -30,6 +31,8 @@ func _(t *testing.T) {
 	bootstrap := lab.LoopbackSettings("PLAINTEXT", "").Seeds[0]
 
 	settings := lab.ClientSettings("office", "10.20.0.7", "SSL", "alice")
+	settings.DialTimeout = time.Second
+	use(kafka.Transport{Dial: settings.DialContext})
 	use(bootstrap, settings.Mechanism, kgo.Dialer(settings.DialTLSContext))
 	use(kafka.Dialer{DialFunc: settings.DialContext, TLS: settings.TLS})
 }
@@ -49,7 +52,7 @@ func _(ctx context.Context, s *stage.Stage) {
 	use(s.Connections, s.AllConnections, s.Kernel)
 	gomega.Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 	s.NeedKernel(ctx)
-	use(report.Attach, stage.AllowLeaks(), stage.NoTarget, stage.Needs(stage.Listing))
+	use(report.Attach, stage.AllowLeaks(), stage.NoTarget, stage.Long, stage.Needs(stage.Listing))
 }
 
 // docs/config-push.md, "Push from a franz-go client"
