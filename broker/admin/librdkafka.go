@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
+	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 )
 
 // translateLibrdkafka copies the settings of kcat and librdkafka to the keys of the Java client. If a file has both,
@@ -110,7 +110,7 @@ func (r *propertyReader) translateLibrdkafkaStores(usesTLS bool) {
 func readPEM(path string) (string, error) {
 	entries, err := os.ReadDir(path)
 	if err != nil { // not a readable directory, so read it as a file
-		content, readErr := javaprops.ReadFile(path)
+		content, readErr := keystore.ReadFile(path)
 		if readErr == nil && len(content) == 0 {
 			readErr = fmt.Errorf("%s is empty", path)
 		}
@@ -121,7 +121,7 @@ func readPEM(path string) (string, error) {
 	for _, e := range entries {
 		// OpenSSL trusts only the files that are named by their subject's hash.
 		if hashed, _ := filepath.Match(hashedName, e.Name()); hashed {
-			if content, err := javaprops.ReadFile(filepath.Join(path, e.Name())); err == nil {
+			if content, err := keystore.ReadFile(filepath.Join(path, e.Name())); err == nil {
 				certificates.WriteString(string(content) + "\n")
 			}
 		}

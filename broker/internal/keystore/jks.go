@@ -72,7 +72,7 @@ func readJKSKey(store jks.KeyStore, alias, password string) (tls.Certificate, er
 	}
 	key, err := x509.ParsePKCS8PrivateKey(entry.PrivateKey)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("use an RSA, EC or Ed25519 key: %w", err)
+		return tls.Certificate{}, withoutASN1Details(explainKey(err))
 	}
 	ders := make([][]byte, len(entry.CertificateChain))
 	for i, c := range entry.CertificateChain {

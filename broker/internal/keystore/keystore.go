@@ -14,6 +14,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
 // Store holds the properties of one key store or trust store. The zero value means that no store is configured.
@@ -195,7 +197,7 @@ func (s Store) read(prefix string) ([]byte, error) {
 	if s.Type != "PEM" && !strings.EqualFold(s.typeName(), "JKS") && !strings.EqualFold(s.typeName(), "PKCS12") {
 		return nil, propertyError(prefix+".type", "%q is not supported: use JKS, PKCS12 or PEM", s.Type)
 	}
-	content, err := os.ReadFile(s.Location)
+	content, err := ReadFile(s.Location)
 	if err != nil {
 		if e, ok := errors.AsType[*os.PathError](err); ok {
 			err = e.Err // drop the path, which the returned Error names already
@@ -203,6 +205,25 @@ func (s Store) read(prefix string) ([]byte, error) {
 		return nil, &Error{Property: prefix + ".location", Location: s.Location, Err: err}
 	}
 	return content, nil
+}
+
+// maxFileSize limits the file of a store. A bundle of all public CAs has less than 1 MiB.
+const maxFileSize = 16 << 20
+
+// ReadFile returns the content of a file with keys or certificates, and refuses one that is too large to be a store. The
+// error is an [*os.PathError].
+func ReadFile(path string) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	content, err := texttable.ReadAll(file, maxFileSize)
+	if errors.Is(err, texttable.ErrTooLarge) {
+		err = fmt.Errorf("%w for a key store or trust store (allowed: up to %d MiB)", err, maxFileSize>>20)
+		return nil, &os.PathError{Op: "read", Path: path, Err: err}
+	}
+	return content, err
 }
 
 // detectFormat returns "PEM" if isPEM is set. Otherwise it distinguishes "JKS" from "PKCS12" by the content, as Java
@@ -227,22 +248,22 @@ func (r *storeReader) warn(format string, args ...any) {
 	r.warnings = append(r.warnings, r.origin.wrap(fmt.Errorf(format, args...)).Error())
 }
 
-// buildTrustPool returns a pool of the given DER certificates. A certificate with a negative serial number, which JDK
-// and system bundles can contain, is skipped with a warning. It returns an error if any other certificate is invalid,
-// or if no certificate remains.
+// buildTrustPool returns a pool of the given DER certificates. A certificate that Go cannot use, which JDK and system
+// bundles can contain, is skipped with a warning. It returns an error for data that is no certificate, or if no
+// certificate remains.
 func (r *storeReader) buildTrustPool(certs [][]byte) (*x509.CertPool, error) {
 	pool := x509.NewCertPool()
 	trustedCount := 0
 	var skipped []error
 	for i, der := range certs {
-		cert, err := parseCertificate(der)
+		cert, err := parseUsableCertificate(der)
 		if err == nil {
 			pool.AddCert(cert)
 			trustedCount++
 			continue
 		}
 		err = fmt.Errorf("certificate %d: %w", i+1, err)
-		if !errors.Is(err, errNegativeSerial) {
+		if errors.Is(err, errNotCertificate) {
 			return nil, r.origin.wrap(err)
 		}
 		skipped = append(skipped, err)
@@ -251,7 +272,7 @@ func (r *storeReader) buildTrustPool(certs [][]byte) (*x509.CertPool, error) {
 		return nil, r.origin.wrap(cmp.Or(errors.Join(skipped...), errors.New("no trusted certificate found")))
 	}
 	for _, err := range skipped {
-		r.warn("%v; it is not trusted", err)
+		r.warn("not trusted: %v", err)
 	}
 	return pool, nil
 }

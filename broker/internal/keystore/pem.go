@@ -1,6 +1,7 @@
 package keystore
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
@@ -62,8 +63,11 @@ func (r *storeReader) identityFromPEM(keyText, chainText []byte) ([]tls.Certific
 	if errors.Is(err, errKeyEncryption) {
 		err = fmt.Errorf("%w. %s", err, reencryptPEMHint(r.Location))
 	}
+	if errors.Is(err, ErrPassword) { // the library also reports a wrong password for a key that it cannot parse
+		err = cmp.Or(checkFirstCertificateKey(chainText), err)
+	}
 	if err != nil {
-		return nil, r.origin.wrap(err)
+		return nil, r.origin.wrap(withoutASN1Details(explainKey(err)))
 	}
 	if r.Location == "" {
 		r.origin = &Error{Property: "ssl.keystore.certificate.chain"}
@@ -83,6 +87,19 @@ func (r *storeReader) identityFromPEM(keyText, chainText []byte) ([]tls.Certific
 	return []tls.Certificate{id}, nil
 }
 
+// checkFirstCertificateKey returns an [unsupportedKeyError] if the first certificate of a PEM text has such a key.
+func checkFirstCertificateKey(text []byte) error {
+	ders, _ := parsePEMCertificates(text) // the caller has another error to report
+	if len(ders) == 0 {
+		return nil
+	}
+	_, err := parseUsableCertificate(ders[0])
+	if unsupported, ok := errors.AsType[unsupportedKeyError](err); ok {
+		return unsupported
+	}
+	return nil
+}
+
 var errKeyEncryption = errors.New("the key's encryption is not supported")
 
 // decryptKey decrypts and parses the content of an ENCRYPTED PRIVATE KEY block.
@@ -95,7 +112,7 @@ func decryptKey(der []byte, password string) (crypto.PrivateKey, error) {
 	case strings.Contains(err.Error(), "supported"):
 		return nil, fmt.Errorf("%w (%s)", errKeyEncryption, strings.TrimPrefix(err.Error(), "pkcs8: "))
 	}
-	return nil, fmt.Errorf("%w: is ssl.key.password correct? (%w)", ErrPassword, err)
+	return nil, fmt.Errorf("%w: is ssl.key.password correct? (%w)", ErrPassword, withoutASN1Details(err))
 }
 
 // parsePEMPrivateKey parses the only private key in a PEM text. It accepts PKCS#8, encrypted or not, and also the older

@@ -21,11 +21,15 @@ const (
 	pkcs12SeveralKeys = "expected exactly one key bag"
 	pkcs12NoMAC       = "no MAC in data"
 	pkcs12NotTrusted  = "not marked as trusted"
+	pkcs12NotPFX      = "error reading P12 data"
 	// the OID of the attribute with which Java marks a trusted certificate
 	pkcs12TrustedMark = "2.16.840.1.113894.746875.1.1"
 )
 
-var errNoKey = errors.New("no private key found")
+var (
+	errNoKey       = errors.New("no private key found")
+	errSeveralKeys = errors.New("several keys are read only if all are RSA or EC keys and the file has no trusted entries")
+)
 
 func errorContains(err error, text string) bool {
 	return err != nil && strings.Contains(err.Error(), text)
@@ -35,6 +39,10 @@ func errorContains(err error, text string) bool {
 // that differs from the store's password.
 func (r *storeReader) identitiesFromPKCS12(content []byte) ([]tls.Certificate, error) {
 	keys, certs, err := r.decodePKCS12(content)
+	unsupported, isUnsupported := errors.AsType[unsupportedKeyError](explainKey(err))
+	if isUnsupported && !errors.Is(err, errSeveralKeys) { // a JKS file can keep the other keys usable
+		return nil, r.origin.wrap(unsupported)
+	}
 	if err != nil {
 		return nil, r.origin.wrap(r.explainPKCS12(content, err))
 	}
@@ -62,9 +70,7 @@ func (r *storeReader) decodePKCS12(content []byte) (keys []crypto.PrivateKey, ce
 	}
 	blocks, err := pkcs12.ToPEM(content, r.Password) //nolint:staticcheck // ToPEM is deprecated, but no other function reads several keys
 	if err != nil {
-		return nil, nil, fmt.Errorf(
-			"several keys are read only if all are RSA or EC keys and the file has no trusted entries: %w", err,
-		)
+		return nil, nil, fmt.Errorf("%w: %w", errSeveralKeys, err)
 	}
 	var ders [][]byte
 	for _, b := range blocks {
@@ -153,9 +159,9 @@ func (r *storeReader) trustedInKeyStore(
 
 // explainPKCS12 converts an error of the PKCS12 library to one that names the cause and, where possible, a remedy.
 func (r *storeReader) explainPKCS12(content []byte, err error) error {
-	const asn1Sequence = 0x30 // the ASN.1 tag SEQUENCE, which is the first byte of every PKCS12 file
+	const indefiniteSequence = "\x30\x80" // the start of a file in BER, which Java reads and the library does not
 	wrongPassword := errors.Is(err, pkcs12.ErrIncorrectPassword)
-	cause := strings.ReplaceAll(err.Error(), "pkcs12: ", "")
+	cause := strings.ReplaceAll(withoutASN1Details(err).Error(), "pkcs12: ", "")
 	_, parseErr := x509.ParseCertificate(content)
 	switch {
 	case parseErr == nil:
@@ -170,8 +176,8 @@ func (r *storeReader) explainPKCS12(content []byte, err error) error {
 		return ErrPassword
 	case errorContains(err, pkcs12NoKey):
 		return errNoKey
-	case !bytes.HasPrefix(content, []byte{asn1Sequence}):
-		return fmt.Errorf("not a readable JKS or PKCS12 file: %s", cause)
+	case errorContains(err, pkcs12NotPFX) && !bytes.HasPrefix(content, []byte(indefiniteSequence)):
+		return errors.New("not a readable JKS or PKCS12 file")
 	case r.KeyPassword != "" && r.KeyPassword != r.Password:
 		return fmt.Errorf("a PKCS12 key with a password of its own is not supported (%s). %s",
 			cause, convertKeyPasswordHint(r.Location))

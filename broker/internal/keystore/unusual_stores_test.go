@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -131,6 +133,85 @@ func TestSHA1AndNegativeSerialNumbersAreReported(t *testing.T) {
 	}
 }
 
+func TestAnUnsupportedKeyIsNamedWithoutAConversion(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		store keystore.Store
+		named string
+	}{
+		{keystore.Store{Location: "RSASSA-PSS.p12", Password: password}, "RSASSA-PSS keys"},
+		{keystore.Store{Location: "RSASSA-PSS.jks", Password: password}, "RSASSA-PSS keys"},
+		{keystore.Store{Location: "ML-DSA.p12", Password: password}, "ML-DSA keys"},
+		{keystore.Store{Location: "Ed448.p12", Password: password}, "Ed448 keys"},
+		{keystore.Store{Location: "Ed448.pem", Type: "PEM"}, "Ed448 keys"},
+		{keystore.Store{Location: "Ed448-encrypted.pem", Type: "PEM", KeyPassword: password}, "Ed448 keys"},
+		{keystore.Store{Location: "brainpool.p12", Password: password}, "elliptic curve"},
+		{keystore.Store{Location: "brainpool.pem", Type: "PEM"}, "elliptic curve"},
+	} {
+		c.store.Location = unusualPath(c.store.Location)
+		_, err := loadIdentity(c.store)
+		checkError(t, c.store.Location, err, []string{c.named, "use an RSA"})
+		if strings.Contains(fmt.Sprint(err), "keytool") {
+			t.Errorf("LoadIdentities = %v, want no conversion", err)
+		}
+	}
+}
+
+func TestAnUnusableCAIsLeftOutOfATrustStore(t *testing.T) {
+	t.Parallel()
+	withCA := func(name string) keystore.Store {
+		return keystore.Store{Type: "PEM", Certificates: readTestdata(t, "unusual/"+name) + readTestdata(t, "ca.pem")}
+	}
+	for _, c := range []struct {
+		store   keystore.Store
+		subject string
+	}{
+		{withCA("brainpool.pem"), "CN=brainpool"},
+		{withCA("Ed448.pem"), "CN=Ed448"},
+		{withCA("negative.pem"), "CN=localhost"},
+		{keystore.Store{Location: unusualPath("brainpool-and-ca.jks")}, "CN=brainpool"},
+	} {
+		pool, warnings, err := keystore.LoadTrust(c.store)
+		if err != nil || !pool.Equal(loadCertPool(t, "ca.pem")) || len(warnings) != 1 || !strings.Contains(warnings[0], c.subject) {
+			t.Errorf("LoadTrust = warnings %q, error %v, want the other CA, and a warning with %s", warnings, err, c.subject)
+		}
+	}
+	_, err := loadTrust(keystore.Store{Type: "PEM", Location: unusualPath("brainpool.pem")})
+	checkError(t, "the only CA", err, []string{"CN=brainpool"})
+}
+
+func TestAFileThatIsNoStoreGetsAShortMessage(t *testing.T) {
+	t.Parallel()
+	const limit = 16 << 20
+	write := func(content string, size int64) string {
+		path := filepath.Join(t.TempDir(), "store")
+		if err := errors.Join(os.WriteFile(path, []byte(content), 0o600), os.Truncate(path, size)); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	for path, want := range map[string]string{
+		"/dev/zero":                   "16 MiB",
+		write("", limit+1):            "16 MiB",
+		write("", limit):              "not a readable JKS or PKCS12 file",
+		write("\x30\x03\x04\x01a", 5): "not a readable JKS or PKCS12 file",
+	} {
+		store := keystore.Store{Location: path, Password: password}
+		_, keyErr := loadIdentity(store)
+		_, trustErr := loadTrust(store)
+		for _, err := range []error{keyErr, trustErr} {
+			checkError(t, path, err, []string{path, want})
+			if strings.Contains(fmt.Sprint(err), "{") {
+				t.Errorf("error = %v, want no structures of Go", err)
+			}
+		}
+	}
+	_, err := loadIdentity(keystore.Store{Type: "PEM", Chain: "x", Key: "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----"})
+	if err == nil || strings.Contains(err.Error(), "{") {
+		t.Errorf("a PEM block without a key = %v, want an error without structures of Go", err)
+	}
+}
+
 // runConversionHint runs the command at the end of the refusal's message in the directory dir, and writes the passwords
 // to the command's standard input. It skips the test if the tool is not installed.
 func runConversionHint(t *testing.T, dir string, refusal error, passwords ...string) {
@@ -170,6 +251,7 @@ func TestConversionHintConvertsTheStore(t *testing.T) {
 		{"unusual/two-and-ca.p12", keystore.Store{Password: password}, true, ".jks", keystore.Store{Password: password}},
 		{"unusual/keypass.p12", keystore.Store{Password: password, KeyPassword: "secret2"}, false, ".jks", keystore.Store{Password: password, KeyPassword: "secret2"}},
 		{"unusual/secret.p12", keystore.Store{Password: password}, true, ".jks", keystore.Store{Password: password}},
+		{"unusual/brainpool-and-ca.p12", keystore.Store{Password: password}, true, ".jks", keystore.Store{Password: password}},
 		{"unusual/ca.der", keystore.Store{}, true, ".pem", keystore.Store{Type: "PEM"}},
 		{"unusual/unmarked-rc2.p12", keystore.Store{Password: password}, true, ".pem", keystore.Store{Type: "PEM"}},
 		{"unusual/unmarked.p12", keystore.Store{Password: password}, true, ".pem", keystore.Store{Type: "PEM"}},

@@ -45,4 +45,17 @@ cp ../server.p12 keypass.p12
 kt -keypasswd -alias server -new secret2 -storetype JKS -keystore keypass.p12 -keypass changeit
 cp ../trust.jks negative.jks
 openssl x509 -in negative.pem | kt -importcert -alias negative -keystore negative.jks
+# Keys and CAs that Java reads and Go does not. ML-DSA needs JDK 24.
+for algorithm in RSASSA-PSS Ed448 ML-DSA; do
+	kt -genkeypair -alias a -keyalg $algorithm -dname CN=$algorithm -validity 36500 -keystore $algorithm.p12
+done
+kt -importkeystore -srckeystore RSASSA-PSS.p12 -srcstorepass changeit -destkeystore RSASSA-PSS.jks -deststoretype JKS
+openssl pkcs12 -in Ed448.p12 -passin pass:changeit -nodes -out Ed448.pem
+openssl pkcs12 -in Ed448.p12 -passin pass:changeit -passout pass:changeit -out Ed448-encrypted.pem
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:brainpoolP256r1 -nodes -subj /CN=brainpool -days 36500 -keyout - >brainpool.pem
+openssl pkcs12 -export -in brainpool.pem -passout pass:changeit -out brainpool.p12
+for type in jks p12; do
+	cp ../trust.$type brainpool-and-ca.$type
+	openssl x509 -in brainpool.pem | kt -importcert -alias brainpool -keystore brainpool-and-ca.$type
+done
 rm -f ca.key ext ../ca.srl
