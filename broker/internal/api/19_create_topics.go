@@ -16,7 +16,7 @@ import (
 // Versions: 2-7.
 // Needs: CREATE on CLUSTER, or else CREATE on each TOPIC.
 // Differs from Kafka: a standalone broker refuses a replication factor above 1. The names of brokerlab's internal
-// topics are refused as invalid.
+// topics are refused as invalid, after authorization.
 func createTopics() forwardHooks[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsResponse] {
 	return forwardHooks[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsResponse]{
 		topicFields: []string{"Topics.Topic"},
@@ -24,8 +24,9 @@ func createTopics() forwardHooks[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsRe
 			if !c.rejectDuplicateAndReservedTopics(req) {
 				return false
 			}
-			return c.isAuthorizedQuietly(acl.Create, acl.Cluster, acl.ClusterName) ||
+			hasAllowedTopics := c.isAuthorizedQuietly(acl.Create, acl.Cluster, acl.ClusterName) ||
 				c.authorize(req, permission{acl.Create, acl.Topic, "Topics"})
+			return hasAllowedTopics && c.rejectHiddenTopics(req)
 		},
 		before: func(c *call, req *kmsg.CreateTopicsRequest) {
 			if c.server.hasSharedEngine() {
@@ -55,45 +56,61 @@ func createTopics() forwardHooks[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsRe
 	}
 }
 
-// rejectDuplicateAndReservedTopics removes duplicate names, __cluster_metadata and hidden topics from req and records
-// an error for each. As in Kafka, this happens before authorization. If it removes every topic, it sends the response
-// and returns false.
+// rejectDuplicateAndReservedTopics is [call.rejectTopics] for duplicate names and __cluster_metadata. As in Kafka, this
+// happens before authorization.
 func (c *call) rejectDuplicateAndReservedTopics(req *kmsg.CreateTopicsRequest) bool {
 	count := map[string]int{}
 	for i := range req.Topics {
 		count[req.Topics[i].Topic]++
 	}
-	refused := kmsg.NewPtrCreateTopicsResponse()
-	requested := len(req.Topics)
-	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.CreateTopicsRequestTopic) bool {
-		var errMsg string
-		code := kerr.InvalidRequest.Code
+	return c.rejectTopics(req, kerr.InvalidRequest, func(topic string) string {
 		switch {
-		case count[t.Topic] == 0: // a duplicate whose error is already recorded
-			return true
-		case count[t.Topic] > 1:
-			errMsg = "Duplicate topic name."
-		case t.Topic == engine.ClusterMetadata:
-			errMsg = "Creation of internal topic " + engine.ClusterMetadata + " is prohibited."
-		case c.server.isHidden(t.Topic):
-			errMsg = "Creation of internal topic " + t.Topic + " is prohibited."
-			code = kerr.InvalidTopicException.Code
-		default:
-			return false
+		case count[topic] > 1:
+			return "Duplicate topic name."
+		case topic == engine.ClusterMetadata:
+			return prohibitedTopicMessage(topic)
 		}
-		r := kmsg.NewCreateTopicsResponseTopic()
-		r.Topic, r.ErrorCode, r.ErrorMessage = t.Topic, code, &errMsg
-		r.NumPartitions = -1
-		r.ReplicationFactor = -1
-		r.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
-		refused.Topics = append(refused.Topics, r)
-		count[t.Topic] = 0
-		return true
+		return ""
 	})
-	if len(refused.Topics) > 0 {
-		c.partialErrors = append(c.partialErrors, refused)
+}
+
+// rejectHiddenTopics is [call.rejectTopics] for hidden topics.
+func (c *call) rejectHiddenTopics(req *kmsg.CreateTopicsRequest) bool {
+	return c.rejectTopics(req, kerr.InvalidTopicException, func(topic string) string {
+		if c.server.isHidden(topic) {
+			return prohibitedTopicMessage(topic)
+		}
+		return ""
+	})
+}
+
+func prohibitedTopicMessage(topic string) string {
+	return "Creation of internal topic " + topic + " is prohibited."
+}
+
+// rejectTopics removes the topics for which reason returns a message from req, and records one error for each name. If
+// it removes every topic, it sends the response and returns false.
+func (c *call) rejectTopics(req *kmsg.CreateTopicsRequest, code *kerr.Error, reason func(topic string) string) bool {
+	refused := kmsg.NewPtrCreateTopicsResponse()
+	isRecorded := map[string]bool{}
+	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.CreateTopicsRequestTopic) bool {
+		message := reason(t.Topic)
+		if message != "" && !isRecorded[t.Topic] {
+			isRecorded[t.Topic] = true
+			r := kmsg.NewCreateTopicsResponseTopic()
+			r.Topic, r.ErrorCode, r.ErrorMessage = t.Topic, code.Code, &message
+			r.NumPartitions = -1
+			r.ReplicationFactor = -1
+			r.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
+			refused.Topics = append(refused.Topics, r)
+		}
+		return message != ""
+	})
+	if len(refused.Topics) == 0 {
+		return true
 	}
-	if requested > 0 && len(req.Topics) == 0 {
+	c.partialErrors = append(c.partialErrors, refused)
+	if len(req.Topics) == 0 {
 		c.respond(emptyResponse(req))
 		return false
 	}
