@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -108,7 +109,8 @@ func checkForKafka(properties map[string]string, listeners []string, where func(
 		case prefixed && known && !readByKafka:
 			l.warnNoEffect(key, "has no effect: %s cannot be set per listener", name)
 		case known:
-			if valueErr := l.kafkaValueError(key); valueErr != nil {
+			limitErr := dynamicconfig.CheckThreadLimit(key, l.settings[key].value)
+			if valueErr := cmp.Or(l.kafkaValueError(key), limitErr); valueErr != nil {
 				l.addProblem(key, "%w", valueErr)
 			}
 		case nearestName(unprefixed) != "" && nearestName(unprefixed) != unprefixed:

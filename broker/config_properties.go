@@ -1,12 +1,14 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"reflect"
 	"strconv"
 	"strings"
 	"sync"
 
+	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
@@ -56,8 +58,8 @@ type properties struct {
 	// the cost of two fsyncs. Any other value leaves flushing to the kernel.
 	FlushInterval int64 `property:"log.flush.interval.messages"`
 
-	// NumIOThreads limits how many requests are processed at once. A waiting request, such as a long poll, does not
-	// count.
+	// NumIOThreads limits how many requests are processed at once, and is at most 4096. A waiting request, such as a
+	// long poll, does not count.
 	NumIOThreads int `property:"num.io.threads"`
 	// QueuedRequests limits how many requests wait for an I/O thread. At the limit, the broker stops reading requests.
 	QueuedRequests int `property:"queued.max.requests"`
@@ -107,7 +109,8 @@ type properties struct {
 	// DeleteTopics lets clients delete topics through this broker. In proxy mode, Kafka's own setting must allow that
 	// too.
 	DeleteTopics bool `property:"delete.topic.enable"`
-	// NumPartitions is the default number of partitions of a new topic. In proxy mode, Kafka's value applies instead.
+	// NumPartitions is the default number of partitions of a new topic, at most 10000. In proxy mode, Kafka's value
+	// applies instead.
 	NumPartitions int32 `property:"num.partitions"`
 	// DefaultReplicationFactor is the replication factor of a topic that is created without one in brokerlab engine. In
 	// proxy mode, Kafka's value applies instead. A standalone broker warns if it is not 1, and uses 1.
@@ -190,7 +193,7 @@ type properties struct {
 // listenerProperties holds the properties that can be set for all listeners, or for one with the prefix
 // listener.name.<name in lower case>.
 type listenerProperties struct {
-	// Threads is the number of network threads per listener.
+	// Threads is the number of network threads per listener, at most 4096.
 	Threads int `property:"num.network.threads"`
 	// MaxConnections limits the connections of the whole broker or, with a listener prefix, of one listener. A
 	// connection over the limit waits until another closes. The broker-wide value is also the limit of each listener
@@ -297,8 +300,8 @@ var perListenerByProperty = sync.OnceValue(func() map[string]bool {
 })
 
 // decode fills target, a pointer to [properties] or [listenerProperties], from the settings in a scope. A property that
-// is not set gets its default. An invalid value is recorded as a problem. If Kafka's rules reject the value, the field
-// also gets its default.
+// is not set gets its default. An invalid value is recorded as a problem. If Kafka's rules or the limit on threads reject
+// the value, the field also gets its default.
 func (l *configLoader) decode(target any, s scope) {
 	fields := reflect.ValueOf(target).Elem()
 	for _, p := range listProperties(fields.Type()) {
@@ -309,7 +312,8 @@ func (l *configLoader) decode(target any, s scope) {
 		key, configured, ok := l.lookup(p.name, propertyScope)
 		value := p.defaultValue
 		if ok {
-			if err := checkKafkaValue(p.name, configured.value); err != nil {
+			err := cmp.Or(checkKafkaValue(p.name, configured.value), dynamicconfig.CheckThreadLimit(p.name, configured.value))
+			if err != nil {
 				l.addProblem(key, "%w", err)
 			} else {
 				value = configured.value

@@ -284,7 +284,11 @@ func (s *Server) applyStoredConfigs() {
 	s.appliedConfigs = stored
 	s.sendConfigsToEngine(stored)
 	dynamic := stored.dynamicValues()
-	if workers := dynamicconfig.Values(dynamic).Int(ioThreadsConfig); dynamic[ioThreadsConfig] != "" && workers > 0 {
+	workers := dynamicconfig.Values(dynamic).Int(ioThreadsConfig)
+	// The broker that stored a cluster-wide count has not checked it if that broker has a count of its own.
+	if err := dynamicconfig.CheckThreadLimit(ioThreadsConfig, dynamic[ioThreadsConfig]); err != nil {
+		s.logSkippedConfigs([]string{ioThreadsConfig}, err)
+	} else if dynamic[ioThreadsConfig] != "" && workers > 0 {
 		s.pool.resize(int(workers))
 	}
 	if s.opts.Properties.Prepare == nil {
@@ -299,14 +303,18 @@ func (s *Server) applyStoredConfigs() {
 		}
 		prepared, err := s.opts.Properties.Prepare(Alteration{Now: applied, Next: next, stored: stored})
 		if err != nil {
-			s.opts.Log.Error("cannot apply dynamic configs; using the properties file",
-				slog.Any("configs", group), slog.Any("error", err))
+			s.logSkippedConfigs(group, err)
 			continue
 		}
 		finish := prepared.Commit()
 		finish()
 		applied = next
 	}
+}
+
+func (s *Server) logSkippedConfigs(names []string, err error) {
+	s.opts.Log.Error("cannot apply dynamic configs; using the properties file",
+		slog.Any("configs", names), slog.Any("error", err))
 }
 
 // groupConfigNames splits configs into groups that must be applied together. The order is: the prefixed configs of each

@@ -16,12 +16,13 @@ type Change struct {
 	InterBroker string
 }
 
-// Check validates the change as Kafka's broker does. Any error is a [*RefusedError].
+// Check validates the change as Kafka's broker does, and limits thread counts. Any error is a [*RefusedError].
 func (c Change) Check() error {
 	return c.firstError(
 		c.checkLogRequirements, c.checkAssignmentIntervals, c.checkListeners, c.checkPerIPLimits, c.checkCordonedDirs,
 		c.checkPrefixedValues, c.checkMetricReporters, c.checkCleanerThreads, c.checkThreadCounts,
 		c.checkLocalRetention, c.checkCopyLag, c.checkRunningListeners, c.checkConnectionLimits, c.checkRemoteLogPools,
+		c.checkThreadLimits,
 	)
 }
 
@@ -29,7 +30,7 @@ func (c Change) Check() error {
 func (c Change) CheckNumbers() error {
 	return c.firstError(
 		c.checkLogRequirements, c.checkAssignmentIntervals, c.checkCleanerThreads, c.checkThreadCounts,
-		c.checkLocalRetention, c.checkCopyLag, c.checkConnectionLimits, c.checkRemoteLogPools,
+		c.checkLocalRetention, c.checkCopyLag, c.checkConnectionLimits, c.checkRemoteLogPools, c.checkThreadLimits,
 	)
 }
 
