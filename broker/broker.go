@@ -172,6 +172,9 @@ func (b *Broker) open() error {
 		return unappliedErr
 	}
 	if b.isProxy() {
+		if accessErr := b.checkAllowEveryone(ctx); accessErr != nil {
+			return accessErr
+		}
 		b.warnOfKafkaConfigs()
 	}
 	return b.openListeners(ctx, clusterID)
@@ -191,6 +194,9 @@ func (b *Broker) openDir(knownClusterID string) (clusterID string, err error) {
 		return cmp.Or(knownClusterID, randomUUID()), nil
 	}
 	if len(b.cfg.LogDirs) > 1 {
+		if orderErr := checkDataIsInFirst(b.cfg.LogDirs); orderErr != nil {
+			return "", orderErr
+		}
 		b.log.Warn("only the first of log.dirs is used", slog.Any("log_dirs", b.cfg.LogDirs))
 	}
 	b.dir, err = openDataDir(b.cfg.LogDirs[0], knownClusterID, b.cfg.NodeID)

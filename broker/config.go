@@ -151,8 +151,7 @@ func LoadServiceConfig(path, service string, overrides []string, strict bool) (*
 }
 
 // LoadEnvironmentConfig is like [LoadServiceConfig], and also reads this process's KAFKA_* variables as Apache's or
-// Bitnami's container image does. They replace the values of the file, and the overrides replace both. Without a
-// remote engine, a controller quorum with other nodes is an error, unless it is the file's.
+// Bitnami's container image does. They replace the values of the file, and the overrides replace both.
 func LoadEnvironmentConfig(path, service string, overrides []string, strict bool) (*Config, error) {
 	return loadConfig(path, service, overrides, strict, true)
 }
@@ -170,7 +169,6 @@ func loadConfig(path, service string, overrides []string, strict, withEnvironmen
 		}
 	}
 	if withEnvironment {
-		l.belowEnvironment = maps.Clone(l.settings)
 		if err := l.readEnvironment(); err != nil {
 			return nil, err
 		}
@@ -200,9 +198,6 @@ type configLoader struct {
 	jaas     *jaas.File       // the JAAS file, or nil
 	ipv4Only bool             // a source gives the JVM java.net.preferIPv4Stack
 	resolved *provider.Result // the result of resolving config providers, or nil
-
-	// the file's settings, if this process's KAFKA_* variables are read on top of them, and otherwise nil
-	belowEnvironment map[string]setting
 }
 
 // load builds a Config from the settings. The Config is valid only if l.problems is empty afterwards. If strict is set,

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/internal/kafka/feature"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
@@ -31,6 +33,11 @@ const DefaultMetadataTopic = "__brokerlab_metadata"
 type RemoteCluster struct {
 	Servers []string            // bootstrap servers as host:port; at least one
 	Client  *admin.ClientConfig // TLS and SASL settings
+}
+
+// newClient returns a client of the cluster, which the caller must close.
+func (r *RemoteCluster) newClient() (*kgo.Client, error) {
+	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(r.Servers...)}, r.Client.Options...)...)
 }
 
 // loadCluster reads the settings of the remote engine, the shared metadata log, heartbeats, the start timeout and
@@ -72,31 +79,23 @@ func (c *Config) loadCluster(l *configLoader, p properties) {
 	}
 }
 
-// checkOtherVoters handles a broker without a remote engine whose configuration is that of one node among several. A
-// file may be a copy from a real cluster, so it gets a warning. A container's variables are a problem, because the other
-// containers start too.
+// checkOtherVoters refuses the configuration of one node among several, for a broker without a remote engine. Each such
+// node would form a cluster of its own.
 func (l *configLoader) checkOtherVoters(nodeID int32) {
 	const votersKey, serversKey = "controller.quorum.voters", "controller.quorum.bootstrap.servers"
-	const cause = "names other nodes, but this broker forms a cluster of its own: "
-	voters := kafkaconfig.SplitList(l.settings[votersKey].value)
+	refuse := func(key string) {
+		l.addProblem(key, "%s names other nodes, but this broker would form a cluster of its own: "+
+			"run one broker with --set %s=, or share topics with %s", l.settings[key].value, key, engineServersKey)
+	}
 	isOther := func(voter string) bool { return !strings.HasPrefix(voter, fmt.Sprint(nodeID, "@")) }
+	if slices.ContainsFunc(kafkaconfig.SplitList(l.settings[votersKey].value), isOther) {
+		refuse(votersKey)
+	}
 	servers := kafkaconfig.SplitList(l.settings[serversKey].value)
 	isOnlyBroker := l.settings["process.roles"].value == "broker"
-	var key string
-	switch {
-	case slices.ContainsFunc(voters, isOther):
-		key = votersKey
-	case len(servers) > 1, len(servers) == 1 && isOnlyBroker:
-		key = serversKey
-	default:
-		return
+	if len(servers) > 1 || len(servers) == 1 && isOnlyBroker {
+		refuse(serversKey)
 	}
-	if l.belowEnvironment != nil && l.belowEnvironment[key].location != l.settings[key].location {
-		l.addProblem(key, "%s "+cause+"run one broker without this config, or share topics with "+engineServersKey,
-			l.settings[key].value)
-		return
-	}
-	l.warn(key, cause+"brokers share topics only with "+engineServersKey)
 }
 
 // loadLevels reads the highest metadata.version that the broker supports, and the metadata.version of a new cluster. An

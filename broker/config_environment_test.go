@@ -30,8 +30,9 @@ func TestBitnamisVariablesReplaceTheFilesConfigsButItsDefaultsDoNot(t *testing.T
 	}
 }
 
-func TestABrokerWithoutAnEngineWarnsOfTheOtherNodesOfItsQuorumOrRefusesThemInAContainer(t *testing.T) {
-	for configs, want := range map[string]bool{
+func TestABrokerWithoutAnEngineRefusesTheOtherNodesOfItsQuorum(t *testing.T) {
+	t.Parallel()
+	for configs, isRefused := range map[string]bool{
 		"controller.quorum.voters=1@a:9093":                                          false,
 		"controller.quorum.voters=11@a:9093":                                         true,
 		"controller.quorum.voters=1@a:9093,2@b:9093":                                 true,
@@ -40,30 +41,13 @@ func TestABrokerWithoutAnEngineWarnsOfTheOtherNodesOfItsQuorumOrRefusesThemInACo
 		"controller.quorum.bootstrap.servers=a:9093 process.roles=broker":            true,
 		"controller.quorum.bootstrap.servers=a:9093,b:9093":                          true,
 	} {
-		cfg, err := broker.LoadConfig("", strings.Fields("node.id=1 "+configs), true)
-		if err != nil {
-			t.Fatal(err)
+		file := writeProperties(t, strings.ReplaceAll("node.id=1 "+configs, " ", "\n"))
+		if _, err := broker.LoadConfig(file, nil, true); (err != nil) != isRefused {
+			t.Errorf("LoadConfig with %s = %v, want an error: %v", configs, err, isRefused)
 		}
-		if got := strings.Contains(strings.Join(cfg.Warnings, "\n"), "controller.quorum."); got != want {
-			t.Errorf("warnings for %s = %q, want one about the quorum: %v", configs, cfg.Warnings, want)
+		key, _, _ := strings.Cut(configs, "=")
+		if _, err := broker.LoadConfig(file, []string{key + "="}, true); err != nil {
+			t.Errorf("LoadConfig with %s and an empty %s = %v, want no error", configs, key, err)
 		}
-		if _, err := broker.LoadEnvironmentConfig("", "", strings.Fields("node.id=1 "+configs), true); (err != nil) != want {
-			t.Errorf("LoadEnvironmentConfig with %s = %v, want an error: %v", configs, err, want)
-		}
-	}
-}
-
-func TestAContainerRefusesTheQuorumOfAVariableButNotOfItsFile(t *testing.T) {
-	const voters = "1@a:9093,2@b:9093"
-	file := filepath.Join(t.TempDir(), "server.properties")
-	if err := os.WriteFile(file, []byte("node.id=1\ncontroller.quorum.voters="+voters), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := broker.LoadEnvironmentConfig(file, "", nil, true); err != nil {
-		t.Errorf("LoadEnvironmentConfig() with the file's quorum = %v, want no error", err)
-	}
-	t.Setenv("KAFKA_CONTROLLER_QUORUM_VOTERS", voters)
-	if _, err := broker.LoadEnvironmentConfig(file, "", nil, true); err == nil {
-		t.Error("LoadEnvironmentConfig() with a variable's quorum = nil, want an error")
 	}
 }

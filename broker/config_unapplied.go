@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
@@ -108,8 +107,7 @@ func (b *Broker) kafkaBrokerConfig(ctx context.Context, name string) (value stri
 	if live := b.engine.LiveKafkaNodes(); len(live) > 0 && !slices.Contains(live, node) {
 		node = live[0]
 	}
-	kafka := b.cfg.Engine
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(kafka.Servers...)}, kafka.Client.Options...)...)
+	cl, err := b.cfg.Engine.newClient()
 	if err != nil {
 		return "", false, err
 	}

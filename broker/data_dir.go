@@ -53,6 +53,19 @@ func openDataDir(path, clusterID string, nodeID int32) (*dataDir, error) {
 	return d, nil
 }
 
+// checkDataIsInFirst returns an error if the first of several log directories is new and a later one is not. Kafka would
+// find the data there, but this broker would start without its topics and ACLs.
+func checkDataIsInFirst(dirs []string) error {
+	hasData := func(dir string) bool {
+		_, err := os.Stat(filepath.Join(dir, metaFile))
+		return err == nil
+	}
+	if i := slices.IndexFunc(dirs, hasData); i > 0 {
+		return fmt.Errorf("only the first of log.dirs is used, but the data is in %s: list that directory first", dirs[i])
+	}
+	return nil
+}
+
 // checkVersions returns an error if a later release of brokerlab wrote the directory. It runs before anything in the
 // directory is changed.
 func checkVersions(path string) error {

@@ -73,3 +73,23 @@ func TestTemporaryFilesOfAKilledStartAreRemoved(t *testing.T) {
 		t.Errorf("release = %v, want nil", err)
 	}
 }
+
+func TestReorderedLogDirectoriesDoNotStartAnEmptyBroker(t *testing.T) {
+	a, b := t.TempDir(), t.TempDir()
+	for _, c := range []struct {
+		dirs      string
+		isRefused bool
+	}{{a + "," + b, false}, {b + "," + a, true}, {a + "," + b, false}} {
+		cfg, err := LoadConfig("", []string{"listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=" + c.dirs}, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		broker, err := New(cfg)
+		if err == nil {
+			err = broker.Shutdown(t.Context())
+		}
+		if (err != nil) != c.isRefused {
+			t.Errorf("New with log.dirs=%s = %v, want an error: %t", c.dirs, err, c.isRefused)
+		}
+	}
+}

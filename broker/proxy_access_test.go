@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,8 +25,10 @@ import (
 
 // Settings and parts of commands that refusals must name.
 const (
-	allowEverybody = "allow.everyone.if.no.acl.found=true"
-	denyCommand    = "--deny-principal 'User:*'"
+	allowEverybody       = "allow.everyone.if.no.acl.found=true"
+	denyCommand          = "--deny-principal 'User:*'"
+	copyACLsFirst        = "without that config"
+	anonymousIsSuperUser = "super.users=User:ANONYMOUS"
 )
 
 // denyMetadataTopics is the ACL of docs/proxy.md, for parseACLs.
@@ -108,10 +111,10 @@ func TestAProxyWithoutAuthorizerStartsOnlyIfKafkaHasNone(t *testing.T) {
 		remedy       string
 	}{
 		"Kafka has none":                 {describeACLs: kerr.SecurityDisabled},
-		"Kafka lists ACLs":               {remedy: allowEverybody},
-		"the proxy may not list them":    {describeACLs: kerr.ClusterAuthorizationFailed, remedy: allowEverybody},
-		"Kafka does not tell":            {describeACLs: kerr.UnknownServerError, remedy: allowEverybody},
-		"everybody is let in on purpose": {proxy: []string{withAuthorizer, allowEverybody}},
+		"Kafka lists ACLs":               {remedy: withAuthorizer},
+		"the proxy may not list them":    {describeACLs: kerr.ClusterAuthorizationFailed, remedy: withAuthorizer},
+		"Kafka does not tell":            {describeACLs: kerr.UnknownServerError, remedy: withAuthorizer},
+		"everybody is let in on purpose": {proxy: []string{withAuthorizer, anonymousIsSuperUser}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -122,6 +125,51 @@ func TestAProxyWithoutAuthorizerStartsOnlyIfKafkaHasNone(t *testing.T) {
 			properties := append([]string{"node.id=0", "engine.bootstrap.servers=" + kafka.ListenAddrs()[0]}, c.proxy...)
 			checkStart(t, configFromProperties(t, properties...), c.remedy)
 		})
+	}
+}
+
+func TestAProxyThatAllowsEveryoneNeedsACLsIfKafkaHasSome(t *testing.T) {
+	t.Parallel()
+	const wages = "allow READ Topic wages"
+	for name, c := range map[string]struct {
+		kafka, proxy string // their ACLs
+		describeACLs *kerr.Error
+		remedy       string
+	}{
+		"only Kafka has ACLs":               {kafka: wages, remedy: copyACLsFirst},
+		"Kafka protects a group":            {kafka: "allow READ Group payroll", remedy: copyACLsFirst},
+		"only the log's ACL was copied":     {kafka: wages, proxy: denyMetadataTopics, remedy: copyACLsFirst},
+		"the proxy may not list them":       {describeACLs: kerr.ClusterAuthorizationFailed, remedy: copyACLsFirst},
+		"they were copied":                  {kafka: wages, proxy: wages},
+		"Kafka has no ACLs":                 {},
+		"Kafka protects only the proxy log": {kafka: denyMetadataTopics},
+		"Kafka has no authorizer":           {describeACLs: kerr.SecurityDisabled},
+	} {
+		for place, logConfigs := range map[string][]string{
+			"in Kafka": nil, "private": {"metadata.bootstrap.servers=", "log.dirs=" + t.TempDir()},
+		} {
+			t.Run(name+", log "+place, func(t *testing.T) {
+				t.Parallel()
+				kafka := startFakeKafkaWithACLs(t)
+				addr := kafka.ListenAddrs()[0]
+				setKafkaACLs(t, addr, c.kafka)
+				config := func(access string) *broker.Config {
+					return configFromProperties(t, slices.Concat(logConfigs,
+						[]string{"node.id=0", "engine.bootstrap.servers=" + addr, withAuthorizer, access})...)
+				}
+				first, stop := startStoppable(t, config(anonymousIsSuperUser))
+				setKafkaACLs(t, first.Addr("PLAINTEXT").String(), c.proxy)
+				stop()
+				remedy := c.remedy
+				if c.describeACLs != nil {
+					failDescribeACLs(kafka, c.describeACLs)
+					if remedy != "" && logConfigs == nil {
+						remedy = "super.users" // the check of the log's topics comes first
+					}
+				}
+				checkStart(t, config(allowEverybody), remedy)
+			})
+		}
 	}
 }
 
@@ -217,9 +265,7 @@ func TestLongAProxyOpensNothingThatApacheKafkaProtects(t *testing.T) {
 		testenv.Eventually(t, "Kafka has started", func() bool { return strings.Contains(kafka.Log(), "Kafka Server started") })
 	}
 	fetchError := func(b *broker.Broker, topic string) error {
-		req := &kmsg.FetchRequest{Version: 12, ReplicaID: -1, MaxBytes: 1 << 20, SessionEpoch: -1, Topics: []kmsg.FetchRequestTopic{{
-			Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()},
-		}}}
+		req := fetchRequest(topic, 0, 0)
 		return kerr.ErrorForCode(roundTrip[*kmsg.FetchResponse](dial(t, b.Addr("PLAINTEXT")), req).Topics[0].Partitions[0].ErrorCode)
 	}
 
@@ -237,15 +283,15 @@ func TestLongAProxyOpensNothingThatApacheKafkaProtects(t *testing.T) {
 
 	// Once Kafka has an authorizer, that proxy forwards nothing, and does not start again.
 	restart()
-	testenv.Eventually(t, "the proxy logs the remedy", func() bool { return log.has(allowEverybody) })
+	testenv.Eventually(t, "the proxy logs the remedy", func() bool { return log.has(withAuthorizer) })
 	if err := fetchError(open, "orders"); !errors.Is(err, kerr.NotLeaderForPartition) {
 		t.Errorf("Fetch = %v, want NOT_LEADER_OR_FOLLOWER", err)
 	}
 	stopOpen()
-	checkStart(t, proxyConfigWith(), allowEverybody)
+	checkStart(t, proxyConfigWith(), withAuthorizer)
 
 	// Kafka's ACLs must not open the metadata topics.
-	onPurpose := []string{withAuthorizer, allowEverybody}
+	onPurpose := []string{withAuthorizer, anonymousIsSuperUser}
 	setKafkaACLs(t, kafka.Addr, "allow ALL Topic orders")
 	checkStart(t, proxyConfigWith(onPurpose...), "")
 	setKafkaACLs(t, kafka.Addr, "allow READ Topic *")
@@ -256,11 +302,22 @@ func TestLongAProxyOpensNothingThatApacheKafkaProtects(t *testing.T) {
 	setKafkaACLs(t, kafka.Addr, "allow READ Topic *; "+denyMetadataTopics)
 
 	// A client of the proxy may do everything, and still cannot read them.
-	b, _ := startStoppable(t, proxyConfigWith(onPurpose...))
+	b, stop := startStoppable(t, proxyConfigWith(onPurpose...))
 	if err := fetchError(b, "orders"); err != nil {
 		t.Errorf("Fetch = %v, want records", err)
 	}
 	if err := fetchError(b, broker.DefaultMetadataTopic); !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		t.Errorf("Fetch of the metadata log = %v, want UNKNOWN_TOPIC_OR_PARTITION", err)
+	}
+
+	// A proxy that copies Kafka's allow.everyone.if.no.acl.found starts only once it has Kafka's ACLs too.
+	const onlyForAlice = "allow ALL Topic orders; " + denyMetadataTopics
+	setKafkaACLs(t, kafka.Addr, onlyForAlice)
+	checkStart(t, proxyConfigWith(withAuthorizer, allowEverybody), copyACLsFirst)
+	setKafkaACLs(t, b.Addr("PLAINTEXT").String(), onlyForAlice)
+	stop()
+	b, _ = startStoppable(t, proxyConfigWith(withAuthorizer, allowEverybody))
+	if err := fetchError(b, "orders"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		t.Errorf("an anonymous Fetch of alice's topic = %v, want TOPIC_AUTHORIZATION_FAILED", err)
 	}
 }

@@ -56,6 +56,7 @@ func TestTheBrokerRefusesVariablesThatItWouldNotApply(t *testing.T) {
 		{"KAFKA_CFG_AUTHORIZER_CLASS_NAME=a.B", "--set listeners=PLAINTEXT://127.0.0.1:0", "KAFKA_CFG_AUTHORIZER_CLASS_NAME"},
 		{"KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093", "--from-env", "KAFKA_CONTROLLER_QUORUM_VOTERS"},
 		{"KAFKA_CONTROLLER_QUORUM_VOTERS=2@b:9093", "--from-env", "KAFKA_CONTROLLER_QUORUM_VOTERS"},
+		{"KAFKA_LOG_DIRS=" + t.TempDir(), "--set listeners=PLAINTEXT://127.0.0.1:0", "KAFKA_LOG_DIRS"},
 		{"KAFKA_CREATE_TOPIC_POLICY_CLASS_NAME=com.example.Mine", "--from-env", "create.topic.policy.class.name"},
 	} {
 		got := harness.BrokerlabWith(t, []string{listeners, c.variable}, strings.Fields("broker "+c.flags)...)

@@ -79,7 +79,11 @@ func TestARealKRaftConfigStarts(t *testing.T) {
 
 func TestABrokerRefusesAnEmptyConfigFile(t *testing.T) {
 	t.Parallel()
-	if r := harness.Brokerlab(t, "broker", "--properties", harness.WriteFile(t, t.TempDir(), "server.properties", "# nothing\n")); r.Code != 2 || !strings.Contains(r.Stderr, "is empty") {
-		t.Errorf("broker = %d, %s, want 2 and the cause", r.Code, r.Stderr)
+	empty := harness.WriteFile(t, t.TempDir(), "server.properties", "# nothing\n")
+	for _, flags := range []string{"", "--set listeners=PLAINTEXT://127.0.0.1:0"} {
+		r := harness.Brokerlab(t, append([]string{"broker", "--properties", empty}, strings.Fields(flags)...)...)
+		if r.Code != 2 || !strings.Contains(r.Stderr, "is empty") {
+			t.Errorf("broker %s = %d, %s, want 2 and the cause", flags, r.Code, r.Stderr)
+		}
 	}
 }

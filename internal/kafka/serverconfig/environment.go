@@ -82,16 +82,28 @@ func UnusedVariables(properties map[string]string) (names []string) {
 	return names
 }
 
-// UnusedAccessVariables returns those [UnusedVariables] that decide who gets in, such as the listeners or the
-// authorizer, while properties lacks that config.
-func UnusedAccessVariables(properties map[string]string) []string {
+// UnusedCriticalVariables returns those [UnusedVariables] that decide who gets in or whether records are kept, such as
+// the listeners, the authorizer or the log directories, while properties lacks that config.
+func UnusedCriticalVariables(properties map[string]string) []string {
+	// The keys of one group set the same thing.
+	groups := [][]string{
+		{keyProtocolMap},
+		{keyClientAuth},
+		{keyAuthorizer},
+		{keyListeners},
+		{"log.dirs", "log.dir"},
+		{"log.retention.ms", "log.retention.minutes", "log.retention.hours"},
+		{"log.cleanup.policy"},
+	}
 	return slices.DeleteFunc(UnusedVariables(properties), func(name string) bool {
 		key := anyImageKey(name)
 		if key == keyAdvertised { // the images derive missing listeners from it
 			key = keyListeners
 		}
-		_, isConfigured := properties[key]
-		_, key, _ = kafkaconfig.SplitListener(key)
-		return isConfigured || !slices.Contains([]string{keyListeners, keyProtocolMap, keyClientAuth, keyAuthorizer}, key)
+		_, unprefixed, _ := kafkaconfig.SplitListener(key)
+		prefix := strings.TrimSuffix(key, unprefixed)
+		isConfigured := func(synonym string) bool { _, ok := properties[prefix+synonym]; return ok }
+		i := slices.IndexFunc(groups, func(group []string) bool { return slices.Contains(group, unprefixed) })
+		return i < 0 || slices.ContainsFunc(groups[i], isConfigured)
 	})
 }

@@ -96,12 +96,12 @@ func TestServiceLinksAreSkippedAndConfigsThatResembleThemAreKept(t *testing.T) {
 	expectSettings()
 }
 
-// wantUnusedAccessVariables takes the expected names, and the properties that must give them.
-func wantUnusedAccessVariables(t *testing.T, cases map[string]map[string]string) {
+// wantUnusedCriticalVariables takes the expected names, and the properties that must give them.
+func wantUnusedCriticalVariables(t *testing.T, cases map[string]map[string]string) {
 	t.Helper()
 	for want, properties := range cases {
-		if got := strings.Join(UnusedAccessVariables(properties), " "); got != want {
-			t.Errorf("UnusedAccessVariables(%v) = %q, want %q", properties, got, want)
+		if got := strings.Join(UnusedCriticalVariables(properties), " "); got != want {
+			t.Errorf("UnusedCriticalVariables(%v) = %q, want %q", properties, got, want)
 		}
 	}
 }
@@ -113,7 +113,7 @@ func TestOnlyVariablesForMissingListenersOrAMissingAuthorizerDecideWhoGetsIn(t *
 	} {
 		t.Setenv(name, "x")
 	}
-	wantUnusedAccessVariables(t, map[string]map[string]string{
+	wantUnusedCriticalVariables(t, map[string]map[string]string{
 		"KAFKA_AUTHORIZER_CLASS_NAME KAFKA_LISTENERS": {"log.dirs": "/data"},
 		"KAFKA_AUTHORIZER_CLASS_NAME":                 {"listeners": "y"},
 		"":                                            {"listeners": "y", "authorizer.class.name": ""},
@@ -123,7 +123,7 @@ func TestOnlyVariablesForMissingListenersOrAMissingAuthorizerDecideWhoGetsIn(t *
 func TestAdvertisedListenersAndProtocolsDecideWhoGetsIn(t *testing.T) {
 	t.Setenv("KAFKA_ADVERTISED_LISTENERS", "SASL_SSL://kafka:9093")
 	t.Setenv("KAFKA_LISTENER_SECURITY_PROTOCOL_MAP", "PLAINTEXT:SASL_PLAINTEXT")
-	wantUnusedAccessVariables(t, map[string]map[string]string{
+	wantUnusedCriticalVariables(t, map[string]map[string]string{
 		"KAFKA_ADVERTISED_LISTENERS KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": nil,
 		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP":                            {"listeners": "PLAINTEXT://:9092"},
 		"":                                                                {"listeners": "y", "listener.security.protocol.map": "z"},
@@ -133,7 +133,20 @@ func TestAdvertisedListenersAndProtocolsDecideWhoGetsIn(t *testing.T) {
 func TestARequiredClientCertificateDecidesWhoGetsIn(t *testing.T) {
 	t.Setenv("KAFKA_LISTENER_NAME_OUTSIDE_SSL_CLIENT_AUTH", "required")
 	t.Setenv("KAFKA_SSL_CLIENT_AUTH", "required")
-	if got := UnusedAccessVariables(map[string]string{"listeners": "SSL://:9093"}); len(got) != 2 {
-		t.Errorf("UnusedAccessVariables() = %q, want both variables", got)
+	if got := UnusedCriticalVariables(map[string]string{"listeners": "SSL://:9093"}); len(got) != 2 {
+		t.Errorf("UnusedCriticalVariables() = %q, want both variables", got)
 	}
+}
+
+func TestVariablesThatKeepRecordsAreCriticalUnlessASynonymIsConfigured(t *testing.T) {
+	t.Setenv("KAFKA_LOG_DIRS", "/data")
+	t.Setenv("KAFKA_CFG_LOG_DIR", "/data")
+	t.Setenv("KAFKA_LOG_RETENTION_HOURS", "-1")
+	t.Setenv("KAFKA_LOG_CLEANUP_POLICY", "compact")
+	wantUnusedCriticalVariables(t, map[string]map[string]string{
+		"KAFKA_CFG_LOG_DIR KAFKA_LOG_CLEANUP_POLICY KAFKA_LOG_DIRS KAFKA_LOG_RETENTION_HOURS": nil,
+
+		"KAFKA_LOG_CLEANUP_POLICY KAFKA_LOG_RETENTION_HOURS": {"log.dir": "/other"},
+		"": {"log.dirs": "/data", "log.retention.ms": "1000", "log.cleanup.policy": "delete"},
+	})
 }

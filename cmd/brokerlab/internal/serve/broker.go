@@ -45,13 +45,13 @@ and directory config providers, and reads the JAAS file that KAFKA_OPTS names wi
 -Djava.security.auth.login.config=FILE.
 
 With --from-env, the broker's own KAFKA_* variables set configs, as in Apache's or Bitnami's
-container image. They replace the values of --properties, and --set replaces both. The broker then
-refuses a controller quorum with other nodes, unless that is from --properties. Without --from-env,
-it refuses to start if a variable sets listeners or an authorizer that its configuration lacks.
+container image. They replace the values of --properties, and --set replaces both. Without
+--from-env, the broker refuses to start if a variable sets listeners, an authorizer, log directories
+or a retention that its configuration lacks.
 
 If the configuration is invalid, the broker prints every problem with its file and line, and does
 not start. It also refuses a file that is not a broker configuration, such as client properties or
-an empty file without --set. The log goes to standard error.
+an empty file, and a controller quorum with other nodes. The log goes to standard error.
 
 Exit status: 0 after a clean stop, 1 if the broker failed, 2 if it could not start.`,
 		Example: `  brokerlab broker --set node.id=1 --set listeners=PLAINTEXT://127.0.0.1:9092
@@ -81,7 +81,7 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 		load = broker.LoadEnvironmentConfig
 	}
 	cfg, err := load(o.config, o.service, o.overrides, o.strict)
-	if err == nil && cfg.EmptyFile && len(o.overrides) == 0 {
+	if err == nil && cfg.EmptyFile {
 		err = fmt.Errorf("%s is empty, which would start a broker that is open to everyone: omit --properties if you want the defaults", o.config)
 	}
 	if err != nil {
@@ -89,9 +89,9 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 	}
 	if unused := serverconfig.UnusedVariables(cfg.Properties); len(unused) > 0 && !o.fromEnv {
 		// A lab's broker inherits the variables of the user's shell, which are not meant for it.
-		if access := serverconfig.UnusedAccessVariables(cfg.Properties); len(access) > 0 && !selfstart.IsMarked() {
-			return cli.NotRun(fmt.Errorf("the broker would ignore variables that decide who gets in:\n  %s\n"+
-				"Add --from-env, or unset them", strings.Join(access, ", ")))
+		if critical := serverconfig.UnusedCriticalVariables(cfg.Properties); len(critical) > 0 && !selfstart.IsMarked() {
+			return cli.NotRun(fmt.Errorf("the broker would ignore variables that decide who gets in or what is kept:\n  %s\n"+
+				"Add --from-env, or unset them", strings.Join(critical, ", ")))
 		}
 		cfg.Warnings = append(cfg.Warnings, "these variables are not used without --from-env: "+strings.Join(unused, ", "))
 	}
