@@ -30,7 +30,7 @@ func TestADeniedHiddenTopicGetsTheErrorsOfAnyDeniedTopic(t *testing.T) {
 			root.createACLs(creations...)
 			alice := login(t, b.Addr("SASL_PLAINTEXT"), "alice")
 			codesFor := func(key, version int16, topic string) []int16 {
-				values := fieldValues{"Topic": topic, "TopicNames": topic, "SubscribedTopicNames": topic, "ResourceName": topic}
+				values := fieldValues{"Topic": topic, "TopicNames": topic, "SubscribedTopicNames": topic, "ResourceName": topic, "Configs": nil}
 				resp := roundTrip[kmsg.Response](alice, newFilledRequest(key, version, values, "g").req)
 				return innermostErrorCodes(reflect.ValueOf(resp).Elem())
 			}
