@@ -134,6 +134,9 @@ func (g *Group) Ended(now, began Instant, outcome Outcome, text string) {
 	if outcome == Denied {
 		r.Denied++
 	}
+	if !g.spec.Consumer && (outcome == Error || outcome == GaveUp) {
+		r.Lost++
+	}
 }
 
 // Records counts records that were acknowledged or fetched.

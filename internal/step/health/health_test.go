@@ -296,3 +296,15 @@ func TestAWorkingApplicationIsUnansweredUntilItHasResultsFromAfterAChange(t *tes
 		t.Errorf("after new results, unanswered = %d, want 0", r.Unanswered)
 	}
 }
+
+func TestOnlyRecordsThatAProducerGivesUpAreLost(t *testing.T) {
+	for outcome, want := range map[Outcome]int{OK: 0, Error: 1, GaveUp: 1, Denied: 0, LoginFailed: 0} {
+		producers, _ := started(Spec{})
+		consumers, _ := started(Spec{Consumer: true})
+		producers.Ended(start+s, start, outcome, "")
+		consumers.Ended(start+s, start, outcome, "")
+		if records, commits := producers.Take(start+s).Lost, consumers.Take(start+s).Lost; records != want || commits != 0 {
+			t.Errorf("with outcome %d, Lost = %d for a producer and %d for a consumer, want %d and 0", outcome, records, commits, want)
+		}
+	}
+}

@@ -73,6 +73,8 @@ type Details struct {
 	// OtherErrors is how many of the errors are not counted as responses: failed logins, what a library has given up, and
 	// errors from before [Group.ForgetSuccesses].
 	OtherErrors int
+	// Lost is how many of the errors are records that a producer has given up, other than for a denial or a failed login.
+	Lost int
 	// EarlierErrors is how many of the errors are of operations that began before [Group.ForgetResponses].
 	EarlierErrors int
 	// LastAnswered is when the newest request that got a response began. It is zero if none did.
@@ -174,6 +176,7 @@ func (d *Details) addEvents(other *Details) {
 	d.NoteResponse(other.LastAnswered)
 	d.Rejected += other.Rejected
 	d.OtherErrors += other.OtherErrors
+	d.Lost += other.Lost
 	d.EarlierErrors += other.EarlierErrors
 	d.Starved = max(d.Starved, other.Starved)
 	if other.Unseen > d.Unseen {
