@@ -72,20 +72,12 @@ func AlterConfigs(ctx context.Context, to kmsg.Requestor, node *topology.Node, c
 
 // HasConfigs reports whether a broker has applied the changes. Apache Kafka responds to a change before that.
 func HasConfigs(ctx context.Context, to kmsg.Requestor, node *topology.Node, changes []Config) (bool, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: node.Config["node.id"]}}
-	resp, err := req.RequestWith(ctx, to)
+	configs, err := describeConfigs(ctx, to, node)
 	if err != nil {
 		return false, err
 	}
-	if len(resp.Resources) != 1 {
-		return false, errResults
-	}
-	if err := refusal(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage).Err(); err != nil {
-		return false, err
-	}
 	dynamic := map[string]*string{}
-	for _, c := range resp.Resources[0].Configs {
+	for _, c := range configs {
 		if c.Source == kmsg.ConfigSourceDynamicBrokerConfig {
 			dynamic[c.Name] = c.Value
 		}
