@@ -29,6 +29,7 @@ sampled=(
 	gates/NoHarmfulChangePassesItsScenario
 	gates/AVerdictDoesNotDependOnTheSpeedOfClients
 	gates/NoConditionPassesWithoutAPathInAnyCombination
+	gates/AFileDoesNotPassOnItsOwnHarmWithKafkaOrLibraries
 	incidents/IncidentsPassWithRealLibraries
 	scenario/RunAndExplainAgreeOnThePrincipalsOfGeneratedConfigs
 	sizing/HeapsFillWhereTheyWerePredicted

@@ -20,15 +20,16 @@ func (f stepList) text() string {
 	return f.head + "steps:\n  - " + strings.Join(f.steps, "\n  - ") + "\n"
 }
 
-func (f stepList) run(t *testing.T) (int, harness.ScenarioRun) {
+func (f stepList) run(t *testing.T, flags ...string) (int, harness.ScenarioRun) {
 	t.Helper()
-	return harness.RunScenarios(t, harness.WriteFile(t, t.TempDir(), "s.yaml", f.text()))
+	return harness.RunScenarios(t, append([]string{harness.WriteFile(t, t.TempDir(), "s.yaml", f.text())}, flags...)...)
 }
 
 const flowMapping = `\{(?:[^{}]|\{(?:[^{}]|\{[^{}]*\})*\})*\}`
 
 var (
-	advisedSteps     = regexp.MustCompile(`add the steps? (` + flowMapping + `)(?: and (` + flowMapping + `))?(?: before step (\d+))?`)
+	advisedSteps     = regexp.MustCompile(`add the steps? ((?:` + flowMapping + `(?:, | and )?)+)(?: before step (\d+))?`)
+	advisedStep      = regexp.MustCompile(flowMapping)
 	advisedCondition = regexp.MustCompile(`add \{([^{}]*)\} to the assert of step (\d+)`)
 )
 
@@ -45,11 +46,11 @@ func (f stepList) withAdvice(unchecked []string) stepList {
 			steps[n-1] = strings.Replace(steps[n-1], "assert: {", "assert: {"+m[1]+", ", 1)
 		}
 		for _, m := range advisedSteps.FindAllStringSubmatch(line, -1) {
-			n, err := strconv.Atoi(m[3])
+			n, err := strconv.Atoi(m[2])
 			if err != nil {
 				n = len(steps) + 1
 			}
-			before[n-1] = append(before[n-1], m[1], m[2])
+			before[n-1] = append(before[n-1], advisedStep.FindAllString(m[1], -1)...)
 		}
 	}
 	pasted := stepList{head: f.head}
@@ -101,6 +102,13 @@ func adviceCases() map[string]adviceCase {
 			denies+", for: 1s}", allowsAgain, "{for: 1s}", denies+", for: 1s}", allowsAgain, "{for: 1s}")},
 		"a quota throttles": {stepList: file(harness.ShortWindow, "a: {count: 2, behaviour: produce, topic: t, every: 100ms, record-size: 5KiB}",
 			aConnects, "{quota: {client-id: a, producer_byte_rate: 10000}, for: 5s, assert: {connected: 2}}")},
+		"records have expired in a cut": {stepList: file(plain,
+			"a: {count: 2, app: librdkafka-producer, topic: t, every: 200ms, properties: {message.timeout.ms: 1500}}",
+			aConnects, "{cut: [dc, broker1], for: 3s}", "{heal: [dc, broker1], until: {working: 100%}, timeout: 2m}")},
+		"a disconnected group has not met a rate": {stepList: file(harness.ShortWindow, "a: {count: 2, lifetime: 500ms}",
+			aConnects, "{disconnect: a}", "{config: {broker1: {max.connection.creation.rate: 1000}}}")},
+		"an application has not outlasted a session": {stepList: file(plain, "a: {count: 2, app: java-producer, topic: t, every: 200ms, "+scramAlice+"}",
+			aConnects, "{restart: broker1, with: {config: {connections.max.reauth.ms: 4000}}}")},
 		"a password is changed without re-authentication": {stepList: file(plain, "a: {count: 2, "+scramAlice+"}",
 			aConnects, "{password: {alice: fresh}, for: 1s, assert: {connected: 2}}")},
 		"a password is changed before a re-authentication": {isLockedOut: true, stepList: file(

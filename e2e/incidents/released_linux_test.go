@@ -42,8 +42,9 @@ func TestIncidentsOfReleasesStillPass(t *testing.T) {
 	kit.Long(t, "it runs the incidents of every release")
 	harness.NeedRoot(t)
 	harness.NeedEveryFeature(t)
-	// The files of these releases leave changes untried. Their steps must still pass.
-	leavesChanges := regexp.MustCompile(`/(a018c49|49d8f6e7|25e9bcae)/`)
+	// The files of these releases leave changes untried, and so does a file that ends within a new SASL session. Their
+	// steps must still pass.
+	leavesChanges := regexp.MustCompile(`/(a018c49|49d8f6e7|25e9bcae)/|/7df1c8ca/incidents/leaked-credential\.yaml$`)
 	hadToPass := map[string]bool{} // by the text of an incident that ran and those of the files that it names
 	eachReleased(t, "incidents/*.yaml", func(t *testing.T, file string) {
 		t.Helper()

@@ -20,15 +20,19 @@ import (
 )
 
 // heldScenario connects eight clients once the file "ready" exists, and holds them until "seen" does. It takes the broker's config,
-// and how many of the clients connect and wait.
+// how many of the clients connect and wait, and the directory of those files. Nodes wait for them, because with an exec step the
+// runner would add a connection and a slot of its own.
 const heldScenario = `name: held
-nodes: {broker1: {kind: broker, config: {%s}}}
+nodes:
+  broker1: {kind: broker, config: {%s}}
+  ready: {kind: exec, cmd: 'until [ -e %[4]s/ready ]; do sleep 0.1; done'}
+  seen: {kind: exec, cmd: 'until [ -e %[4]s/seen ]; do sleep 0.1; done'}
 subnets: {dc: {cidr: 10.1.0.0/24}}
 clients: {apps: {count: 8, listener: SSL, user: alice, setup-timeout: 10m}}
 steps:
-  - {exec: {in: dc, cmd: 'touch started; until [ -e ready ]; do sleep 0.1; done'}, timeout: 5m}
-  - {connect: apps, until: {connected: %d, waiting: %d}, timeout: 2m}
-  - {exec: {in: dc, cmd: 'until [ -e seen ]; do sleep 0.1; done'}, timeout: 5m, assert: {connected: %[2]d}}
+  - {await: ready, status: 0, timeout: 5m}
+  - {connect: apps, until: {connected: %[2]d, waiting: %[3]d}, timeout: 2m}
+  - {await: seen, status: 0, timeout: 5m, assert: {connected: %[2]d}}
 `
 
 // onTerminal runs a watch command on a pseudo-terminal until the test ends. screen returns its last complete picture on one line.
@@ -64,9 +68,9 @@ func expectSameCounts(t *testing.T, config, limit string, own int, flags ...stri
 	g.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)
 	const open = 5
 	waiting, kernel := 8+own-open, 8+own
-	file := harness.WriteFile(t, dir, "held.yaml", fmt.Sprintf(heldScenario, config, open-own, waiting))
+	file := harness.WriteFile(t, dir, "held.yaml", fmt.Sprintf(heldScenario, config, open-own, waiting, dir))
 	run := startWatchedRun(t, append([]string{file, "--report", dir}, flags...)...)
-	g.Eventually(filepath.Join).WithArguments(dir, "started").Should(gomega.BeAnExistingFile())
+	run.shows(t, "step 1 of 3")
 	lab := regexp.MustCompile(fmt.Sprintf(`spec-%d-[\d-]+`, run.cmd.Process.Pid)).FindString(harness.Brokerlab(t, "lab", "list").Stdout)
 
 	// Both tools connect while there is room.

@@ -85,3 +85,7 @@ steps:
     until: {shop.working: 3}
     timeout: 2m
     assert: {thief.connected: 0}
+
+  - name: and it outlasts a session
+    for: 6s
+    assert: {shop.working: 3, shop.errors: 0, thief.connected: 0}

@@ -43,6 +43,8 @@ type adminConn struct {
 	client *fleet.Population
 	// detour is nil unless clients use the broker's inter-broker listener, and so evict the connection.
 	detour *detour
+	// settings is nil unless the runner watches what programs change.
+	settings *brokerSettings
 }
 
 func (ac *adminConns) connect(ctx context.Context) error {
@@ -74,6 +76,9 @@ func (ac *adminConns) connect(ctx context.Context) error {
 		}
 		if err == nil {
 			err = ac.plan.Implemented.Verify(ctx, a, a.node.Config["node.id"])
+		}
+		if err == nil && ac.plan.WatchesPrograms() {
+			err = a.watchSettings(ctx)
 		}
 		a.detour = ac.detourTo(a.node)
 		return err

@@ -45,7 +45,10 @@ func (ac *adminConns) alterConfigs(ctx context.Context, node string, changes map
 	for _, c := range configs {
 		ac.timeline.Configure(node, c.Key, c.Value)
 	}
-	return a.applied(ctx, func() (bool, error) { return labclient.HasConfigs(ctx, a, a.node, configs) })
+	if err := a.applied(ctx, func() (bool, error) { return labclient.HasConfigs(ctx, a, a.node, configs) }); err != nil {
+		return err
+	}
+	return a.acceptConfigs(ctx, changes)
 }
 
 func (ac *adminConns) alterACLs(ctx context.Context, s *plan.Step) error {
@@ -94,6 +97,7 @@ func (a *adminConn) deleteACLs(ctx context.Context, acls []acl.Binding) error {
 
 func (ac *adminConns) alterQuota(ctx context.Context, s *plan.Step) error {
 	q := &s.Quota
+	ac.acceptQuota(q)
 	change := func(a *adminConn) error {
 		refusal, err := labclient.AlterQuota(ctx, a, q)
 		if refusal.Code != 0 {

@@ -13,6 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/reproduce"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/program"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
@@ -34,6 +35,8 @@ type run struct {
 	inspected  time.Time
 	limitsRead map[string]limitsReading // by broker; the cache of [run.holdQueues]
 	endedNode  string                   // at the last inspection, a node that had ended before its await; "": none
+
+	programChanges []*plan.Step // see program_changes.go
 
 	// The lab, and the parts that change it. These and the parts below are nil until the lab is up.
 	live     *netlab.Lab

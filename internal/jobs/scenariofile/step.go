@@ -29,6 +29,9 @@ func (r *run) runStep(ctx context.Context, s *plan.Step) *StepResult {
 	if isDecidable && err == nil {
 		err = r.awaitConditions(ctx, s)
 	}
+	if isDecidable && err == nil { // of a program in the background, or those that a broker has applied late
+		err = r.noteProgramChanges(ctx)
+	}
 	j := r.judge(ctx, s, cmp.Or(flightErr, err))
 	peaksOfStep := r.measurePeaks(ctx)
 
@@ -97,6 +100,9 @@ func (r *run) act(ctx context.Context, s *plan.Step) error {
 	}
 	for _, name := range r.lab.ClientBrokers() {
 		r.timeline.SetStopped(name, r.nodes.isStopped(name))
+	}
+	if hasEndedProgram := s.Does.Runs && !s.Program.Background || len(s.Programs) > 0; hasEndedProgram {
+		return r.afterProgram(ctx)
 	}
 	return nil
 }

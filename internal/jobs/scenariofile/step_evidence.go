@@ -14,8 +14,14 @@ func (r *run) collectEvidence(ctx context.Context, outOfMemory map[string]string
 	r.step.progress("looking for the cause")
 	ctx, cancel := context.WithTimeout(ctx, adminTime)
 	defer cancel()
+	amended := r.plan.WithProgramChanges(r.programChanges)
+	step := &amended.Steps[r.step.Number-1]
+	state := step.After
+	if r.step.state == r.step.planned.Before { // its action has failed
+		state = step.Before
+	}
 	e := &cause.Evidence{
-		Plan: r.plan, Step: r.step.planned, State: r.step.state, StepStarts: r.marks.starts,
+		Plan: amended, Step: step, State: state, StepStarts: r.marks.starts,
 		Checks: r.step.Checks, Unmet: r.step.unmetChecks(),
 		Groups: r.groups(), HasPrograms: r.programs.hasStarted(), HasVanishedClients: r.clients.vanished,
 		Closes: r.counters.closeReasons(), Peaks: ofStep,

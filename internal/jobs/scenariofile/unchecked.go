@@ -18,7 +18,7 @@ func (r *run) finish(ctx context.Context) (outcome.Outcome, string) {
 	if err := r.awaitEvidence(ctx); err != nil {
 		return outcome.Inconclusive, fmt.Sprintf("%s: after the last step: %v", r.Result.File, err)
 	}
-	r.Result.Unchecked = slices.Concat(r.ledger.Unchecked(), r.ledger.Unstarted(), unread, r.plan.Unchecked)
+	r.Result.Unchecked = slices.Concat(r.ledger.Unchecked(), r.ledger.Unstarted(), unread, r.admins.unreadSettings(), r.plan.Unchecked)
 	r.Result.AfterLastChange = r.ledger.Reach()
 	if len(r.Result.Unchecked) == 0 {
 		return outcome.Passed, ""

@@ -45,6 +45,14 @@ func (s *Step) Change() string {
 		topology.ActionPassword: "changed the password of", topology.ActionUsePassword: "gave another password to",
 	}[s.Action]
 	switch {
+	case len(s.byPrograms) > 0:
+		own := *s
+		own.byPrograms = nil
+		var parts []string
+		for _, change := range s.byPrograms {
+			parts = append(parts, change.Change())
+		}
+		return strings.TrimPrefix(own.Change()+", and ", ", and ") + "ran a program that " + summarize(parts, "; ")
 	case verb != "":
 		return strings.TrimSuffix(fmt.Sprintf("%s %s with %s", verb, names, s.newSettings()), " with ")
 	case s.Action == topology.ActionCut, s.Action == topology.ActionHeal:

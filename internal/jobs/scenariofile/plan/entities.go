@@ -58,6 +58,7 @@ func (p *checker) checkEntities() error {
 		for k := range step.RemoveACLs {
 			e.acl(step, &step.RemoveACLs[k], false)
 		}
+		e.doubtUnmetDenies(step)
 	}
 	if len(e.problems) == 0 {
 		return nil
@@ -141,6 +142,53 @@ func (e *entityCheck) acl(step *Step, a *topology.ACL, restricts bool) {
 	if !e.anyFrom(groups, hosts) {
 		e.report(step, false, "%s reaches a broker from the host %.100q", who, a.Host)
 	}
+}
+
+func (e *entityCheck) doubtUnmetDenies(step *Step) {
+	for _, b := range step.Revocations() {
+		if b.Permission == acl.Deny {
+			e.doubtUnmetDeny(step, b)
+		}
+	}
+}
+
+// doubtUnmetDeny doubts a DENY that would stop a group from a part of its range, if no client has an address there.
+// Clients get the first addresses of a range, and real ones may have any.
+func (e *entityCheck) doubtUnmetDeny(step *Step, b acl.Binding) {
+	hosts, _ := acl.ParseCIDR(b.Host) // an invalid prefix overlaps none
+	if exact, err := netip.ParseAddr(b.Host); err == nil {
+		hosts = netip.PrefixFrom(exact, exact.BitLen())
+	}
+	if !hosts.IsValid() {
+		return
+	}
+	denied := slices.DeleteFunc(slices.Clone(e.groups), func(id identity) bool { return !id.isDeniedBy(b, hosts.Addr()) })
+	if e.anyFrom(denied, hosts) {
+		return
+	}
+	for _, id := range denied {
+		origins := id.Origins()
+		i := slices.IndexFunc(origins, func(o topology.Origin) bool { return o.From.Overlaps(hosts) })
+		if i < 0 || len(id.Addresses) > 0 || !e.reachesBrokers(id.Clients) {
+			continue
+		}
+		overlap := slices.MaxFunc([]netip.Prefix{hosts, origins[i].From}, func(a, b netip.Prefix) int { return a.Bits() - b.Bits() })
+		e.doubt("%s: the DENY for %s covers addresses of group %s that none of its clients has: "+
+			"give the group {from: %q} to test it, or a from without them if no real client has one", step.At, b.Host, id.Name, overlap)
+	}
+}
+
+// isDeniedBy reports whether a DENY covers a permission that the group would need at an address.
+func (id *identity) isDeniedBy(deny acl.Binding, from netip.Addr) bool {
+	for _, q := range Permissions(id.Clients) {
+		q.Client = from
+		for _, q.Principal = range id.principals {
+			if acl.WhyNot(deny, q) == acl.Applies {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // withPrincipal returns the groups that have a principal, and reports the step if there is none. restricts is true for a quota or a

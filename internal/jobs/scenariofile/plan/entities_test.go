@@ -147,3 +147,36 @@ steps: [`+step+`, {exec: {in: dc, cmd: x}}, {connect: a, until: {connected: 1}}]
 		}
 	}
 }
+
+func TestADENYInAGroupsRangeMustMeetAClient(t *testing.T) {
+	const second = "}, other: {count: 1, listener: SASL_PLAINTEXT, behaviour: produce, topic: t, from: 10.1.0.230, user: "
+	for _, c := range []struct {
+		group, principal, host, operation string
+		doubts                            int
+	}{
+		{"from: dc", "alice", "10.1.0.224/27", "WRITE", 1},
+		{"from: dc", "*", "10.1.0.230", "ALL", 1},
+		{"from: dc", "alice", "10.1.0.0/27", "WRITE", 0},
+		{"from: dc", "alice", "10.2.0.0/24", "WRITE", 0},
+		{"from: dc", "alice", "*", "WRITE", 0},
+		{"from: dc", "alice", "10.1.0.224/27", "READ", 0},
+		{"from: dc", "bob", "10.1.0.224/27", "WRITE", 0},
+		{"from: 10.1.0.0/25", "alice", "10.1.0.224/27", "WRITE", 0},
+		{"addresses: [10.1.0.9]", "alice", "10.1.0.224/27", "WRITE", 0},
+		{"from: dc" + second + "alice", "alice", "10.1.0.224/27", "WRITE", 0},
+		{"from: dc" + second + "bob", "alice", "10.1.0.224/27", "WRITE", 1},
+	} {
+		p := mustPlan(t, `name: s
+nodes: {b: {kind: broker, config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+topics: {t: {}}
+clients: {a: {count: 3, listener: SASL_PLAINTEXT, user: alice, behaviour: produce, topic: t, `+c.group+`}}
+steps:
+  - acls: {add: [{principal: 'User:`+c.principal+`', host: '`+c.host+`', permission: DENY, operation: `+c.operation+`, resource: 'Topic:t'}]}
+  - {connect: a, until: {connected: 3}}
+`)
+		if len(p.Unchecked) != c.doubts {
+			t.Errorf("%+v: Unchecked = %q", c, p.Unchecked)
+		}
+	}
+}

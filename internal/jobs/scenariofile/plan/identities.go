@@ -163,12 +163,10 @@ func (p *Plan) Addresses(c *topology.Clients) iter.Seq[netip.Addr] {
 // addresses is like [Plan.Addresses], but skips the source ranges that do not matter.
 func (p *Plan) addresses(c *topology.Clients, matters func(netip.Prefix) bool) iter.Seq[netip.Addr] {
 	var listed []netip.Addr
-	direct := c.App != nil // an application leaves an exec node for the advertised addresses
+	direct := p.reachesBrokers(c)
 	for _, to := range c.To {
 		if p.IsExec(to.Node) {
 			listed = append(listed, p.File.NodeNamed(to.Node).Addresses...)
-		} else {
-			direct = true
 		}
 	}
 	if direct {
@@ -180,18 +178,25 @@ func (p *Plan) addresses(c *topology.Clients, matters func(netip.Prefix) bool) i
 			return
 		}
 		origins := c.Origins()
-		for _, o := range origins {
+		firstClient := func(origin int) int { return DivideUp(origin*c.Count, len(origins)) }
+		for k, o := range origins {
 			if !matters(o.From) {
 				continue
 			}
 			source := p.Source(c, o.From)
-			for i := range DivideUp(c.Count, len(origins)) {
+			for i := range firstClient(k+1) - firstClient(k) {
 				if stops(source.Addr(i)) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// reachesBrokers reports whether brokers see the addresses of a group's clients, and not only that of an exec node. An
+// application leaves such a node for the advertised addresses.
+func (p *Plan) reachesBrokers(c *topology.Clients) bool {
+	return c.App != nil || slices.ContainsFunc(c.To, func(to topology.Endpoint) bool { return !p.IsExec(to.Node) })
 }
 
 // DivideUp divides and rounds up.

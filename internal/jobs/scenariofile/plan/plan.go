@@ -45,6 +45,8 @@ type Plan struct {
 	groupNamed map[string]*topology.Clients
 	// changes are the steps that do more than connect, disconnect or wait. A file can have thousands of the others.
 	changes []*Step
+	// byPrograms has, by step number, the changes of [Plan.WithProgramChanges].
+	byPrograms map[int][]*Step
 	// sources is computed at its first use, because that takes time for each client.
 	sources func() map[groupRange]Source
 }
@@ -72,6 +74,8 @@ type Step struct {
 	producedTopics map[string]bool
 	// subscribers counts the applications that the step connects or disconnects, by their consumer group.
 	subscribers map[string]int
+	// byPrograms are the changes that programs have made during the step: see [Plan.WithProgramChanges].
+	byPrograms []*Step
 }
 
 // IsAbout reports whether the step's action is about a group, node or user.
@@ -151,6 +155,12 @@ func (p *Plan) planSteps() {
 		s.Affected = p.affectedGroups(s)
 		s.FollowsAwaitedEnd = i > 0 && p.Steps[i-1].awaitsNodes()
 		state = stateAfter(s, p.File.Scenario.Clients)
+		s.byPrograms = p.byPrograms[s.Number]
+		for _, change := range s.byPrograms {
+			next := *change
+			next.Before = state
+			state = stateAfter(&next, nil)
+		}
 		s.After = state
 		s.Step = p.withTrafficBounds(s)
 		if s.Action != topology.ActionNone && !s.Does.Connects && !s.Does.Disconnects {

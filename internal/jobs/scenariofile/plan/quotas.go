@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/realapp"
-	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -130,22 +129,20 @@ func (n Node) number(key string) int {
 // ConnectionBurst returns how many new connections the lowest connection rate that may apply to a group admits without
 // delay. It is +Inf if there is no such rate.
 func (p *Plan) ConnectionBurst(s *State, c *topology.Clients) float64 {
-	const key = "max.connection.creation.rate"
+	lowest := slices.Min(append(p.brokerRates(s, c), p.addressRate(s, c)))
+	samples, size := s.Node(c.Broker).quotaWindow()
+	return lowest * float64(max(samples-1, 1)) * size.Seconds()
+}
+
+// addressRate returns the lowest connection_creation_rate that may apply to a client of a group, or +Inf.
+func (p *Plan) addressRate(s *State, c *topology.Clients) float64 {
 	lowest := math.Inf(1)
 	for q, rate := range s.Quotas() {
 		if q.IP != "" && p.mayComeFrom(c, q.IP) {
 			lowest = min(lowest, rate)
 		}
 	}
-	for _, name := range p.BrokersOf(c) {
-		for _, key := range []string{key, serverconfig.Prefix(c.Listener.Name) + key} {
-			if rate := s.Node(name).number(key); rate > 0 {
-				lowest = min(lowest, float64(rate))
-			}
-		}
-	}
-	samples, size := s.Node(c.Broker).quotaWindow()
-	return lowest * float64(max(samples-1, 1)) * size.Seconds()
+	return lowest
 }
 
 // mayComeFrom reports whether a broker may see a group's clients at the address of an IP quota.

@@ -33,8 +33,9 @@ const (
 // Runner is how the runner reaches the brokers.
 type Runner struct {
 	Password string
-	// Connected is set if the runner changes configs, ACLs, quotas or credentials, lists connections or verifies a KIP. It then
-	// holds one connection to each broker from the start, because a full broker would admit none later, or close a client for it.
+	// Connected is set if the runner changes configs, ACLs, quotas or credentials, lists connections, verifies a KIP or watches
+	// programs. It then holds one connection to each broker from the start, because a full broker would admit none later, or
+	// close a client for it.
 	Connected bool
 
 	v4, v6  netip.Addr
@@ -65,7 +66,7 @@ func (p *Plan) addRunner() error {
 	}
 	r.Password = rand.Text()
 	verifiesKIP := p.Implemented != (kip.Implemented{})
-	readsBrokers := verifiesKIP || p.uses(condition.Mismatches)
+	readsBrokers := verifiesKIP || p.uses(condition.Mismatches) || p.WatchesPrograms()
 	changesBrokers := p.anyStep(p.administers) || len(p.SCRAMUsers()) > 0
 	r.Connected = readsBrokers || changesBrokers
 	r.brokers = map[string]*brokerAccess{}

@@ -36,6 +36,8 @@ func (l *Ledger) explain(c *untriedChange, g *Group, prefix string) (problem, re
 		unlessLetIn = fmt.Sprintf("; if the change should let it in, give the last of those steps %s instead", g.healthyCondition(prefix))
 	}
 	switch state := c.state(); {
+	case state == awaitsCountdown && !g.isExpectedLockedOut():
+		return l.explainCountdown(c, g, prefix)
 	case g.stopped && state == awaitsRecovery:
 		return "it was disconnected before all its clients were seen unharmed", "add the step " + connect + unlessLetIn
 	case g.stopped:

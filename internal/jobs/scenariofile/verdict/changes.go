@@ -29,32 +29,35 @@ type untriedChange struct {
 	// wasLockedOut is set if the group was kept out before the step. It may then connect while the action still runs.
 	wasLockedOut bool
 	checked      bool // a condition has passed since the group met the change
+	countdown    countdown
 
 	// awaitsLogin is set for a change of a certificate, trust or password, until a step in which an attempt has met it.
 	awaitsLogin     bool
 	earlierAttempts int // how many of the attempts that end in the current step began before that change
 }
 
-// isMet reports whether the change has taken effect for the group, with no quota window or reconnect outstanding.
+// isMet reports whether the change has taken effect for the group, with no countdown, quota window or reconnect outstanding.
 func (c *untriedChange) isMet() bool { return c.state() >= awaitsCondition }
 
 // needsNewStart reports whether only a new start of the group's applications makes them meet the change.
 func (c *untriedChange) needsNewStart() bool { return c.needs.Reconnects && len(c.needs.Brokers) == 0 }
 
-// noteChange records the change of the current step for each group that it affects, running or not.
-func (l *Ledger) noteChange() {
+// noteChange records a change of the current step for each group that it affects, running or not.
+func (l *Ledger) noteChange(s *plan.Step) {
 	for i := range l.plan.File.Scenario.Clients {
 		spec := &l.plan.File.Scenario.Clients[i]
-		if needs, ok := l.plan.NeedsOf(l.step, spec); ok {
-			change := &untriedChange{step: l.step, since: time.Now(), needs: needs}
+		l.forgetUndoneCountdowns(s, spec)
+		if needs, ok := l.plan.NeedsOf(s, spec); ok {
+			change := &untriedChange{step: s, since: time.Now(), needs: needs}
 			change.wasLockedOut = l.wasLockedOut(spec.Name)
-			isSetting := !change.isMet() && !needs.LostBootstrap && !l.step.Does.Connects
-			change.applies = isSetting || l.step.After.Group(spec.Name).Running
-			if tally := l.Tallies[spec.Name]; tally != nil && slices.Contains(l.step.Affected, spec.Name) {
+			isSetting := !change.isMet() && !needs.LostBootstrap && !s.Does.Connects
+			change.applies = isSetting || s.After.Group(spec.Name).Running
+			if tally := l.Tallies[spec.Name]; tally != nil && slices.Contains(s.Affected, spec.Name) {
 				change.awaitsLogin = true
 				change.earlierAttempts = (&Group{Tally: tally, Spec: spec}).credentialChecks() + tally.Opening
 			}
 			l.untried[spec.Name] = append(l.untried[spec.Name], change)
+			l.noteCountdowns(change, spec)
 		}
 	}
 }
@@ -86,9 +89,13 @@ func (l *Ledger) carryAttempts(ended Groups) {
 // and those of the brokers that it ends.
 func (l *Ledger) noteNewConnections() {
 	for group, changes := range l.untried {
+		connects := l.step.Does.Connects && l.step.IsAbout(group)
 		for _, c := range changes {
-			if l.step.Does.Connects && l.step.IsAbout(group) {
-				c.applies = true
+			c.applies = c.applies || connects
+			if c.awaitsExpiry(l.stepBegan) {
+				continue
+			}
+			if connects {
 				c.needs.Reconnects = false
 			}
 			if c.needs.LostBootstrap && !l.plan.LacksBootstrap(l.step.After, l.plan.Group(group)) {

@@ -19,8 +19,8 @@ import (
 //
 // Harm comes in episodes. An episode lasts until the end of a step at which its group has recovered. A passed condition
 // that expects the harm covers the whole episode. A fault that the file injects covers the rest of it, except for
-// denials and for requests that a broker is known to have refused. An upper bound covers only the events that it has
-// counted.
+// denials, for requests that a broker is known to have refused, and for records that a producer has given up. An upper
+// bound covers only the events that it has counted.
 
 // harmKind is a kind of harm. Each kind has its own episodes, because expecting one says nothing about the others.
 type harmKind int
@@ -28,6 +28,7 @@ type harmKind int
 const (
 	denials  harmKind = iota
 	failures          // errors that an application saw or would see, other than denials
+	losses            // those of the failures during a fault that are records which a producer has given up
 	backlogs          // a group is throttled and behind, which is harm only at the end of the run
 	harmKinds
 )
@@ -43,14 +44,24 @@ func (k harmKind) expectedBy(c *topology.Clients) condition.Traits {
 	return condition.ShowsFailures
 }
 
+// canBeExpectedBy returns the conditions that can say something about the harm. An outage is no loss yet, so only a
+// condition on errors expects one.
+func (k harmKind) canBeExpectedBy(passed []topology.Check) []topology.Check {
+	if k != losses {
+		return passed
+	}
+	return slices.DeleteFunc(slices.Clone(passed), func(c topology.Check) bool { return !c.Metric.Is(condition.Errors) })
+}
+
 // boundedBy returns the metrics that count the harm.
 func (k harmKind) boundedBy() []condition.Family {
 	return [harmKinds][]condition.Family{
-		denials: {condition.Denied, condition.Errors}, failures: {condition.Errors}, backlogs: {condition.Throttled},
+		denials: {condition.Denied, condition.Errors}, failures: {condition.Errors}, losses: {condition.Errors},
+		backlogs: {condition.Throttled},
 	}[k]
 }
 
-// countIn returns the denials or failures in a group's tally.
+// countIn returns the denials, failures or losses in a group's tally.
 func (k harmKind) countIn(g *Group) int {
 	denied := g.Counts[fleet.CountDenied]
 	switch {
@@ -58,6 +69,8 @@ func (k harmKind) countIn(g *Group) int {
 		return denied
 	case k == backlogs, g.stopped: // an application that a step ends may fail what is under way
 		return 0
+	case k == losses:
+		return g.Health.Lost
 	case g.Spec.App != nil:
 		return g.Counts[fleet.CountErrors] - denied
 	case g.Spec.Acks == "0": // a broker closes the connection in place of an error
@@ -109,6 +122,9 @@ func (l *Ledger) beginHarms() {
 			continue
 		}
 		s := &log.current[failures]
+		if s.expected && !s.hasFault { // the group was kept out before the fault, as the file says
+			log.current[losses].expected = true
+		}
 		s.hasFault = true
 		switch {
 		case failsOnlyByRefusal(c):
@@ -144,7 +160,8 @@ func (l *Ledger) noteHarm(period *Group, now time.Time) {
 		excused := min(max(n, 0), s.excused)
 		s.excused -= excused
 		n -= excused
-		if n <= 0 || log.tolerated[kind] {
+		countsAsFailure := kind == losses && !log.current[failures].hasFault
+		if n <= 0 || log.tolerated[kind] || countsAsFailure {
 			continue
 		}
 		if s.count == 0 {
@@ -189,7 +206,7 @@ func (l *Ledger) judgeHarms(passed []topology.Check, results []CheckResult) {
 		log := l.harmOf(g.Spec.Name)
 		for kind := range harmKinds {
 			s := &log.current[kind]
-			s.expected = s.expected || all.anyExpects(passed, kind.expectedBy(g.Spec), g)
+			s.expected = s.expected || all.anyExpects(kind.canBeExpectedBy(passed), kind.expectedBy(g.Spec), g)
 			tolerated := 0
 			for i := range passed {
 				c := &passed[i]
@@ -251,7 +268,7 @@ func (l *Ledger) unexpectedHarm(g *Group) []string {
 		}
 		first := episodes[0].from
 		lines = append(lines, fmt.Sprintf("group %s had %s, the first in step %d (line %d) and the last with %s, "+
-			"and no condition expects that; assert {%[1]s.%[6]s: 0} to fail on it, or to expect it, %s",
+			"and no condition expects that; assert {%[1]s.%[6]s: 0} in step %[3]d to fail on it, or to expect it, %[7]s",
 			name, textfmt.Plural(count, noun), first.Number, first.At.Line, report.Clean(episodes[len(episodes)-1].lastError),
 			metric, strings.Join(remedies, ", and ")))
 	}
@@ -261,6 +278,7 @@ func (l *Ledger) unexpectedHarm(g *Group) []string {
 	} else {
 		describe(denials, "denied request", condition.Denied)
 		describe(failures, "error", condition.Errors)
+		describe(losses, "lost record", condition.Errors)
 	}
 	if log.isBehind && !log.current[backlogs].expected && !log.tolerated[backlogs] {
 		lines = append(lines, fmt.Sprintf("group %s is throttled and behind at the end, and no condition expects that; "+

@@ -15,13 +15,16 @@ import (
 // periodOf returns what one client sees in a step of 20 requests. The letters are: s for served, d for denied, e for
 // errors, 1 for one error and then success, b for throttled and behind, t for only throttled, u for no response yet,
 // f for one error at the end, x for a dropped connection, k for kept out, and l for late without a throttle time.
-// Further, r is for errors that a library would retry, g for given up, and w for a wait that has just begun.
+// Further, r is for errors that a library would retry, g for given up, w for a wait that has just begun, and o for lost
+// records.
 func periodOf(letter rune) *fleet.Tally {
 	t := fleet.NewTally()
 	t.Started, t.Requests, t.Connected, t.Working = true, true, 1, 1
 	t.Counts[fleet.CountResponses] = 20
 	t.Finished[fleet.DelayLatency] = make([]time.Duration, 20)
 	switch letter {
+	case 'o':
+		t.Working, t.Counts[fleet.CountErrors], t.Health.Lost = 0, 20, 20
 	case 'd', 'e', 'r':
 		t.Working = 0
 		t.Counts[fleet.CountErrors] = 20
@@ -275,6 +278,30 @@ func TestAFaultDoesNotExcuseRecordsThatABrokerRefuses(t *testing.T) {
 		l := ledgerAfter(t, producer, steps, letters)
 		if got := l.unexpectedHarm(l.Groups()[0]); len(got) != 1 {
 			t.Errorf("%s: harm = %q, want 1 entry", steps, got)
+		}
+	}
+}
+
+func TestAFaultDoesNotExcuseRecordsThatAProducerGivesUp(t *testing.T) {
+	const heal = ", {heal: [dc, b]}"
+	cut := func(condition string) string { return "{cut: [dc, b], for: 1s, assert: {" + condition + "}}" }
+	for _, c := range []struct {
+		steps, letters string
+		unchecked      int
+	}{
+		{"{cut: [dc, b]}" + heal, "sos", 1},
+		{"{cut: [dc, b]}" + heal, "srs", 0}, // errors that are no records
+		{"{restart: b}, {for: 1s}", "sos", 1},
+		{cut("working: 0") + heal, "sos", 1},
+		{cut("errors: '> 0'") + heal, "sos", 0},
+		{cut("errors: '> 0'") + ", {for: 1s}" + heal, "soos", 0},
+		{cut("errors: '> 0'") + heal + ", {restart: b}", "soso", 1},
+		{"{for: 1s}", "so", 1},
+		{"{for: 1s, assert: {working: 0}}, {restart: b}", "soo", 0}, // it was kept out before the fault
+	} {
+		l := ledgerAfter(t, "app: java-producer, topic: t", c.steps, c.letters)
+		if got := l.unexpectedHarm(l.Groups()[0]); len(got) != c.unchecked {
+			t.Errorf("%+v: harm = %q", c, got)
 		}
 	}
 }

@@ -15,8 +15,9 @@ import (
 type Ledger struct {
 	Tallies Tallies
 
-	plan *plan.Plan
-	step *plan.Step
+	plan      *plan.Plan
+	step      *plan.Step
+	stepBegan time.Time
 	// givenUpWaits has, by group, the admission waits of the clients that gave up earlier in an outage that goes on.
 	givenUpWaits map[string][]time.Duration
 	// starved holds, by group, how long a lack of CPU time held up its clients in earlier steps, if they still wait.
@@ -84,6 +85,7 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 	l.waitEnd = time.Time{}
 	l.hasSeveralBrokers = len(l.plan.File.ClientBrokers()) > 1
 	l.step = s
+	l.stepBegan = time.Now()
 	l.hasChanged = false
 	if s.FollowsAwaitedEnd {
 		l.lastChange = time.Now()
@@ -92,7 +94,7 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 	l.beginHarms()
 	l.beginHistories()
 	if s.Does.Connects { // new producers put a new load on the quotas of their consumers
-		l.noteChange()
+		l.noteChange(s)
 	}
 	l.noteNewConnections()
 	l.bursts = map[string]float64{}
@@ -118,6 +120,7 @@ func (l *Ledger) Add(later Tallies, readAt time.Time) {
 		period.flight = l.flightOf(period)
 		l.noteAnswers(period)
 		l.noteReconnects(period)
+		l.advanceCountdowns(period, now)
 		l.noteHarm(period, now)
 		l.history(name).add(period, now)
 		l.attempts += t.Counts[fleet.CountAttempts]
@@ -199,11 +202,12 @@ func (l *Ledger) Groups() Groups {
 func (l *Ledger) MarkChange() (isFirst bool) {
 	l.lastChange = time.Now()
 	l.changeStep = l.step.Number
+	l.restartCountdowns()
 	if l.hasChanged {
 		return false
 	}
 	l.hasChanged = true
-	l.noteChange()
+	l.noteChange(l.step)
 	if l.step.ChangesAccess() {
 		l.forgetAnswers()
 		l.forgetLoginErrors()
@@ -216,6 +220,14 @@ func (l *Ledger) MarkChange() (isFirst bool) {
 		}
 	}
 	return true
+}
+
+// NoteProgramChange records what a program has changed in the current step, given as the step that would have done so.
+// The step's counts stay, because they cover the time in which the program ran.
+func (l *Ledger) NoteProgramChange(change *plan.Step) {
+	l.lastChange = time.Now()
+	l.changeStep = l.step.Number
+	l.noteChange(change)
 }
 
 // AtStart returns the groups as they are when the current step has just started those that it names. before is the result of

@@ -97,7 +97,8 @@ func (l *Ledger) worstUntried(g *Group) *untriedChange {
 type changeState int
 
 const (
-	awaitsReconnect changeState = iota
+	awaitsCountdown changeState = iota
+	awaitsReconnect
 	awaitsWindow
 	awaitsCondition
 	awaitsRecovery
@@ -105,6 +106,8 @@ const (
 
 func (c *untriedChange) state() changeState {
 	switch {
+	case c.countdown.isPending():
+		return awaitsCountdown
 	case c.needs.Reconnects:
 		return awaitsReconnect
 	case c.needs.Window > 0:
