@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,11 +25,12 @@ type Client struct {
 	// listKeyExplicit is true if [WithListKey] set the key of ListClientConnections, even to its default value.
 	listKeyExplicit bool
 
-	// reuseSeed lets fetchBrokers store a bootstrap connection in the seed field. [WithSeedReuse] sets it.
-	reuseSeed bool
-	// seed is the bootstrap connection that requests to one broker reuse, or nil if there is none. See [WithSeedReuse]
-	// and [Client.PinSeed].
-	seed atomic.Pointer[seedBroker]
+	reuseSeed bool        // see [WithSeedReuse]
+	pinned    atomic.Bool // see [Client.PinSeed]
+	// responded maps the address of a [route] to whether its latest request got a response.
+	responded sync.Map
+	// kgoMetadata is the latest Metadata response from which kgo has learned the brokers for this client.
+	kgoMetadata atomic.Pointer[kmsg.MetadataResponse]
 	// lastMetadata is the latest Metadata response that fetchBrokers received. [Client.LastCluster] reads it.
 	lastMetadata atomic.Pointer[kmsg.MetadataResponse]
 }

@@ -20,8 +20,7 @@ import (
 // looked up, it returns only that error.
 //
 // If ctx has a deadline, the calls get half of the remaining time, so that a hanging broker leaves time for the
-// caller's next request. If a call fails with an error other than [ErrNotOffered], the client stops reusing its
-// bootstrap connection for that broker.
+// caller's next request.
 func fanOut[T any](
 	ctx context.Context, c *Client, nodes []int32, call func(context.Context, *kgo.Broker, int32) ([]T, error),
 ) ([]T, error) {
@@ -40,13 +39,12 @@ func fanOut[T any](
 	for i, b := range brokers {
 		wg.Go(func() {
 			var err error
-			rows[i], err = call(ctx, c.broker(b.NodeID), b.NodeID)
+			to := c.routeTo(b)
+			rows[i], err = call(ctx, to.broker, b.NodeID)
 			if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
 				err = context.Cause(ctx) // the cause is more specific than DeadlineExceeded
 			}
-			if err != nil && !errors.Is(err, ErrNotOffered) {
-				c.forgetSeed(b.NodeID)
-			}
+			c.noteResult(to.address, err)
 			if err != nil {
 				errs[i] = &BrokerError{NodeID: b.NodeID, Addr: hostPort(b.Host, b.Port), Err: err}
 			}

@@ -104,7 +104,7 @@ func (l *brokerLink) explain(err error) error {
 }
 
 // read takes one reading of the broker, and connects first if necessary. If the address is only a bootstrap server, or
-// isSelected rejects the broker, it closes the link and returns a reading with node -1. The first reading of a session
+// isSelected rejects the broker, it returns a reading with node -1 and stays connected. The first reading of a session
 // also checks whether its connection displaced other clients. processes identifies the Kafka processes that the user
 // named, which must belong to the broker's cluster.
 func (l *brokerLink) read(ctx context.Context, isSelected func(int32) bool, processes []kafkalist.Result) (*reading, error) {
@@ -118,9 +118,10 @@ func (l *brokerLink) read(ctx context.Context, isSelected func(int32) bool, proc
 		r.node, r.brokerAddresses, err = s.Admin.PinSeed(ctx, s.address)
 		return err
 	})
+	if err != nil {
+		l.close() // resolve the address again next time: the lab may have been rebuilt with new namespaces and certificates
+	}
 	if err != nil || r.node < 0 || !isSelected(r.node) {
-		// resolve the address again next time: the lab may have been rebuilt with new namespaces and certificates
-		l.close()
 		r.node = -1
 		return r, err
 	}
@@ -152,11 +153,7 @@ func (r *reading) fill(ctx context.Context, s *session, processes []kafkalist.Re
 	if kafkalimits.FromConfigs(r.Limits) {
 		return nil
 	}
-	if r.Kernel, r.KernelErr = only(s.Admin.DescribeKernel(ctx, admin.KernelFilter{Nodes: nodes})); r.KernelErr != nil {
-		if _, _, err = s.Admin.PinSeed(ctx, s.address); err != nil {
-			return err
-		}
-	}
+	r.Kernel, r.KernelErr = only(s.Admin.DescribeKernel(ctx, admin.KernelFilter{Nodes: nodes}))
 	if r.Connections, err = Describe(ctx, s.Admin, admin.DescribeFilter{Nodes: nodes}); err != nil {
 		return err
 	}

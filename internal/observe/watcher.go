@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
@@ -105,7 +106,8 @@ func (w *Watcher) open(ctx context.Context, note func(string)) error {
 
 // linkTo returns a link to the broker at address, not yet connected, that uses the watcher's client config file.
 func (w *Watcher) linkTo(address string) *brokerLink {
-	options := target.Options{Servers: address, Config: w.selection.Config, ReuseSeed: true}
+	const longestPause = time.Minute // a sample waits for its slowest broker
+	options := target.Options{Servers: address, Config: w.selection.Config, PollInterval: longestPause}
 	return &brokerLink{selection: target.Selection{Options: options}}
 }
 
@@ -148,7 +150,11 @@ func (w *Watcher) Sample(ctx context.Context) *Sample {
 	lost := !slices.ContainsFunc(w.probes, func(p *probe) bool { return p.name != "" && p.requests.value != nil && p.requests.err == nil })
 	w.read(ctx, slices.DeleteFunc(slices.Clone(w.probes), func(p *probe) bool { return p.name == "" && !lost }))
 	if w.selection.Servers != "" {
-		w.read(ctx, w.discover())
+		added := w.discover()
+		if !lost || len(added) > 0 {
+			w.closeBootstrapLinks()
+		}
+		w.read(ctx, added)
 	}
 	if found := w.selection.CurrentSubnets(); found != nil { // a lab may be built again with other subnets
 		w.subnets = found
@@ -187,6 +193,16 @@ func (w *Watcher) read(ctx context.Context, probes []*probe) {
 	for _, p := range probes {
 		p.requests.wait(ctx)
 		p.listings.wait(ctx)
+	}
+}
+
+// closeBootstrapLinks frees the slots that the connections to the bootstrap servers take. While no broker can be read,
+// they stay open instead, because each new connection can evict a client.
+func (w *Watcher) closeBootstrapLinks() {
+	for _, p := range w.probes {
+		if p.name == "" && p.requests.done == nil {
+			p.link.close()
+		}
 	}
 }
 

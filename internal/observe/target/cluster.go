@@ -40,6 +40,10 @@ type Options struct {
 	// ReuseSeed queries the bootstrap broker over the bootstrap connection; see [admin.WithSeedReuse].
 	ReuseSeed bool
 
+	// PollInterval is set by a command that stays connected, to the longest time between its requests. The client then
+	// keeps one connection to each broker; see [admin.Polling]. It implies ReuseSeed.
+	PollInterval time.Duration
+
 	// Check runs once, after the first [Cluster.Call], if that call succeeded. The call then returns Check's error.
 	// Check may be nil.
 	Check func(context.Context, *Cluster) error
@@ -78,6 +82,9 @@ func (o *Options) Dial(stderr io.Writer, timeouts ...func(requestTimeout time.Du
 	for _, timeout := range timeouts {
 		options = append(options, timeout(config.RequestTimeout)...)
 	}
+	if o.PollInterval > 0 {
+		options = append(options, admin.Polling(o.PollInterval)...)
+	}
 	cl, err := kgo.NewClient(options...)
 	if err != nil {
 		return nil, err
@@ -86,7 +93,7 @@ func (o *Options) Dial(stderr io.Writer, timeouts ...func(requestTimeout time.Du
 	if o.ListKey != 0 {
 		adminOptions = append(adminOptions, admin.WithListKey(o.ListKey))
 	}
-	if o.ReuseSeed {
+	if o.ReuseSeed || o.PollInterval > 0 {
 		adminOptions = append(adminOptions, admin.WithSeedReuse())
 	}
 	return &Cluster{

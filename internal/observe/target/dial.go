@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 )
 
@@ -17,7 +18,7 @@ import (
 // kgo would read the alert as the length of a response.
 func dialOptions(config *tls.Config) []kgo.Opt {
 	d := &dialer{tls: config}
-	return []kgo.Opt{kgo.WithHooks(d), kgo.DialTLSConfig(nil), kgo.Dialer(d.dial)} // kgo takes only one of the last two
+	return []kgo.Opt{kgo.WithHooks(d), kgo.DialTLSConfig(nil), admin.Dialer(d.dial)} // kgo takes only one of the last two
 }
 
 // dialer is safe for concurrent use.

@@ -30,7 +30,7 @@ func (d *labDialer) options(config *admin.ClientConfig) []kgo.Opt {
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		return d.dial(ctx, address, config.Security.TLS)
 	}
-	return []kgo.Opt{kgo.DialTLSConfig(nil), kgo.Dialer(dial)} // kgo takes only one of the two
+	return []kgo.Opt{kgo.DialTLSConfig(nil), admin.Dialer(dial)} // kgo takes only one of the two
 }
 
 func (d *labDialer) dial(ctx context.Context, address string, config *tls.Config) (conn net.Conn, err error) {

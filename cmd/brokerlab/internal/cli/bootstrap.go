@@ -36,10 +36,11 @@ func (o *BootstrapOptions) WithCluster(ctx context.Context, env Env, f func(cont
 	return err
 }
 
-// Open returns a client of the cluster that o selects. If a watcher is passed, the client uses the shorter timeouts of
-// [Watcher.timeoutOptions].
+// Open returns a client of the cluster that o selects. If a watcher is passed, the client keeps one connection to each
+// broker, and uses the shorter timeouts of [Watcher.timeoutOptions].
 func (o *BootstrapOptions) Open(env Env, watch ...*Watcher) (*target.Cluster, error) {
 	if len(watch) > 0 {
+		o.PollInterval = watch[0].Interval
 		return o.Dial(env.Stderr, watch[0].timeoutOptions)
 	}
 	return o.Dial(env.Stderr)

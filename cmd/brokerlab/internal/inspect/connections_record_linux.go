@@ -66,7 +66,7 @@ func (o *recordOptions) run(ctx context.Context, env cli.Env) error {
 	case o.length < 0 || o.interval < time.Second:
 		return cli.Usage(fmt.Sprintf("--for (%v) must not be negative, and --interval (%v) must be at least 1s", o.length, o.interval))
 	}
-	o.Kafka, o.ReuseSeed, o.Progress = target.KafkaProcesses, true, cli.Showing(env.Stderr)
+	o.Kafka, o.PollInterval, o.Progress = target.KafkaProcesses, o.interval, cli.Showing(env.Stderr)
 	defer o.Close()
 	if err := errors.Join(cli.CheckOutputPath("--output", o.output), cli.CheckNotInput("--output", o.output, nil, o.Lab), o.Resolve(ctx)); err != nil {
 		return err
