@@ -19,6 +19,9 @@ const agentReads = 3
 // process's descriptors. A socket that is held at both ends was open while the agent looked, so a channel with its addresses is
 // its own. A socket that has closed meanwhile is no connection, and a channel that is newer belongs to the next listing.
 func (l *Lister) addAgent(ctx context.Context, r *Result) error {
+	if err := l.checkMemory(); err != nil {
+		return &AgentError{err}
+	}
 	for read := 1; ; read++ {
 		listing, err := l.agent.List(ctx)
 		if err != nil {

@@ -30,6 +30,8 @@ const WhyNoCounters = "bytes, RTT and idle time need root for a process in anoth
 type Options struct {
 	// Attach adds the agent's fields. The agent is loaded into the JVM unless it is there already.
 	Attach bool
+	// CheckMemory refuses to load or ask the agent while the JVM is short of memory. A lab's JVM need not be spared.
+	CheckMemory bool
 	// Accounting, if set, adds the connect time and the detected protocol of the sockets that it has seen from their start.
 	Accounting Accounting
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/base/sockdiag"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaagent"
+	"github.com/brokerlab/brokerlab/internal/observe/jvm"
 	"github.com/brokerlab/brokerlab/internal/observe/kernelsource"
 )
 
@@ -47,11 +48,21 @@ func Open(ctx context.Context, pid int, o Options) (*Lister, error) {
 		return nil, p.explain(err)
 	}
 	if o.Attach {
-		if l.agent, err = kafkaagent.Connect(ctx, p.PID, kafkaagent.Options{Attach: true}); err != nil {
+		if err = l.checkMemory(); err == nil {
+			l.agent, err = kafkaagent.Connect(ctx, p.PID, kafkaagent.Options{Attach: true})
+		}
+		if err != nil {
 			return nil, errors.Join(p.explain(&AgentError{err}), l.sockets.Close())
 		}
 	}
 	return l, nil
+}
+
+func (l *Lister) checkMemory() error {
+	if !l.options.CheckMemory {
+		return nil
+	}
+	return jvm.CheckRoom(l.Process.PID)
 }
 
 // List returns the process's connections now. It fails once the process has ended.

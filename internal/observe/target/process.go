@@ -45,7 +45,7 @@ func (s *Selection) process(pid int) *Process {
 		if handle != nil && errors.Is(handle.Signal(syscall.Signal(0)), os.ErrProcessDone) {
 			return nil, fmt.Errorf("process %d has ended: run the command again with the new process ID", handle.Pid)
 		}
-		l, err := s.openLister(ctx, pid, kafkalist.Options{Attach: s.Attach})
+		l, err := s.openLister(ctx, pid, kafkalist.Options{Attach: s.Attach, CheckMemory: true})
 		if err == nil && handle == nil {
 			handle, err = os.FindProcess(l.Process.PID) // the runtime releases it with the Process
 		}
