@@ -37,11 +37,8 @@ type Options struct {
 	// More returns additional client options, which are applied after those of the client's config file. It may be nil.
 	More func(*admin.ClientConfig) []kgo.Opt
 
-	// ReuseSeed queries the bootstrap broker over the bootstrap connection; see [admin.WithSeedReuse].
-	ReuseSeed bool
-
 	// PollInterval is set by a command that stays connected, to the longest time between its requests. The client then
-	// keeps one connection to each broker; see [admin.Polling]. It implies ReuseSeed.
+	// keeps one connection to each broker; see [admin.Polling].
 	PollInterval time.Duration
 
 	// Check runs once, after the first [Cluster.Call], if that call succeeded. The call then returns Check's error.
@@ -89,12 +86,9 @@ func (o *Options) Dial(stderr io.Writer, timeouts ...func(requestTimeout time.Du
 	if err != nil {
 		return nil, err
 	}
-	var adminOptions []admin.Option
+	adminOptions := []admin.Option{admin.WithSeedReuse()}
 	if o.ListKey != 0 {
 		adminOptions = append(adminOptions, admin.WithListKey(o.ListKey))
-	}
-	if o.ReuseSeed || o.PollInterval > 0 {
-		adminOptions = append(adminOptions, admin.WithSeedReuse())
 	}
 	return &Cluster{
 		Kgo: cl, Admin: admin.New(cl, adminOptions...), Timeout: config.CallTimeout, Own: own,

@@ -53,7 +53,10 @@ func TestACommandThatEvictsAClientSaysSo(t *testing.T) {
 
 func TestOneConnectionPerAddressIsEnoughToInspectABroker(t *testing.T) {
 	t.Parallel()
-	for _, args := range []string{"limits show", "limits watch --count 3 --interval 1ms", "connections list --group-by subnet", "connections list --wide"} {
+	for _, args := range []string{
+		"limits show", "limits watch --count 3 --interval 1ms", "connections list --group-by subnet", "connections list --wide",
+		"kernel show", "kernel watch --count 3 --interval 1ms",
+	} {
 		_, inside := twoListeners(t, "max.connections.per.ip=1")
 		if got := run(t, append([]string{"brokerlab"}, strings.Fields(args+" --bootstrap-server "+inside)...)...); got.code != 0 {
 			t.Errorf("%s = %+v", args, got)
@@ -89,7 +92,10 @@ func TestAnUnknownListenerIsNamedWithTheExistingOnes(t *testing.T) {
 	t.Parallel()
 	_, inside := twoListeners(t)
 	const want = "brokerlab: --listener: unknown listener \"NOPE\": the listeners are CLIENTS, INSIDE\n"
-	for args, code := range map[string]int{"connections list": 0, "limits show": 0, "connections watch --count 1": 0, "connections timeline": 1} {
+	for args, code := range map[string]int{
+		"connections list": 2, "limits show": 2, "connections watch --count 1": 2,
+		"connections list --closed": 0, "connections timeline": 1, // the listener may have been removed
+	} {
 		line := append([]string{"brokerlab"}, strings.Fields(args+" --bootstrap-server "+inside+" --listener")...)
 		if got := run(t, append(line, "NOPE")...); got.code != code || !strings.Contains(got.errout, want) {
 			t.Errorf("%s = %+v, want exit %d and %q", args, got, code, want)

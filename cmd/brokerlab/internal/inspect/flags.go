@@ -85,10 +85,10 @@ func addFilter(c *cobra.Command, value **string, name, usage string) {
 func addObserverFlags(c *cobra.Command, o *cli.BootstrapOptions, nodes *[]int32, listener **string, showsClosed *bool) {
 	cli.AddBootstrap(c, o)
 	cli.AddNodes(c, o)
-	o.Observes, o.ReuseSeed = true, true
+	o.Observes = true
 	run := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
-		*nodes, o.Check = o.IDs, observe.Check(&o.Selection, *listener, o.Lab != "" && !*showsClosed, cli.Noting(c.ErrOrStderr()))
+		*nodes, o.Check = o.IDs, observe.Check(&o.Selection, *listener, !*showsClosed, cli.Noting(c.ErrOrStderr()))
 		return run(c, args)
 	}
 }
