@@ -32,6 +32,12 @@ func (p *Pusher) Latest() *protocol.DescribeClientConfigsResponseConfiguration {
 	return &p.Configurations[0]
 }
 
+// MayLackCurrent reports whether the broker has dropped configurations that may still be in use. That is so if there are
+// more connections than kept configurations, or if their number is unknown. Otherwise the client was only reconfigured often.
+func (p *Pusher) MayLackCurrent() bool {
+	return p.More > 0 && (p.Connections < 0 || int(p.Connections) > len(p.Configurations))
+}
+
 // Pushed holds the configurations that clients have pushed, indexed by client.
 type Pushed map[pushKey]Pusher
 

@@ -12,7 +12,6 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
-	"github.com/brokerlab/brokerlab/internal/kafka/kafkaagent"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 	"github.com/brokerlab/brokerlab/internal/observe/snapshot"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
@@ -144,7 +143,9 @@ func (s *Source) list(ctx context.Context, f admin.DescribeFilter) (rows []*Row,
 	f.Nodes = nil // those of brokerlab brokers
 	for i, l := range s.Listed {
 		matching, err := l.Filter(f)
-		if err != nil {
+		if errors.Is(err, kafkalist.ErrNeedsPrincipals) {
+			return nil, target.UsageError("--principal: " + err.Error() + ": state its mapping with --assume-principals")
+		} else if err != nil {
 			return nil, err
 		}
 		rows = append(rows, kafkalist.Pointers(matching)...)
@@ -188,7 +189,7 @@ func (s *Source) noteGaps(l *target.Listing) {
 		}
 		if r.PrincipalSource == kafkalist.SourceAssumed {
 			assumed++
-		} else if r.PrincipalSource != "" && r.PrincipalSource != string(kafkaagent.FromBuilder) {
+		} else if r.HasStandInPrincipal() {
 			unmapped++
 		}
 	}

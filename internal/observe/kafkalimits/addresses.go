@@ -16,12 +16,16 @@ import (
 const usualAddresses = 10
 
 // addresses returns the busiest of the client addresses that have connections or a limit of their own, and the number of all. A host
-// name has its own row, without usage: the broker resolved it with its own resolver, at another time.
+// name has its own row, without usage: the broker resolved it with its own resolver, at another time. The name may
+// stand for any address, so the limit of an address without its own override is then unknown.
 func (d *description) addresses() (rows []protocol.DescribeLimitsResponseAddress, count int32) {
 	most, rate := d.limit(MaxPerIP, protocol.ScopeAddress, "", Unknown), d.defaultIPRate()
 	blank := protocol.DescribeLimitsResponseAddress{
 		Connections: Unknown, Max: most.Value, MaxSource: most.Source, MaxSetBy: most.SetBy,
 		Rate: rate.Value, RateSource: rate.Source, InUseRate: math.NaN(),
+	}
+	if slices.ContainsFunc(d.configs.Overrides(), func(o HostLimit) bool { return IsHostName(o.Host) }) {
+		blank.Max, blank.MaxSource, blank.MaxSetBy = Unknown, SourceUnknown, ""
 	}
 	byHost := map[string]*protocol.DescribeLimitsResponseAddress{}
 	row := func(host string) *protocol.DescribeLimitsResponseAddress {

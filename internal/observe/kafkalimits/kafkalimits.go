@@ -27,8 +27,9 @@ import (
 // Unknown is a count that could not be read.
 const Unknown = -1
 
-// The values of CountedBy and Exactness that only this package uses.
+// The values of a source, CountedBy and Exactness that only this package uses.
 const (
+	SourceUnknown   = "unknown"
 	CountedByNobody = "nobody"
 	// ExactnessSockets marks the kernel's count of accepted sockets. It exceeds the slots in use by the sockets that wait for one.
 	ExactnessSockets = "approximate"

@@ -13,11 +13,20 @@ import (
 // ErrNeedsAgent is returned for a filter on a field that the kernel does not know.
 var ErrNeedsAgent = errors.New("only the agent knows the principal, listener, protocol and software of a connection")
 
+// ErrNeedsPrincipals is returned for a principal filter that matches nothing, if a custom principal builder may give that
+// principal to a listed connection.
+var ErrNeedsPrincipals = errors.New("no certificate subject or SASL name matches, but the broker's custom principal builder may return it")
+
+var errMissedChannels = errors.New("the agent may have missed connections that match the filter, because Kafka's tables kept changing: try again")
+
 // Filter returns the rows that match all of f, by the rules of a brokerlab broker. A row does not match a filter on a field that is
 // unknown for it.
 func (r *Result) Filter(f admin.DescribeFilter) ([]Row, error) {
 	if !r.Agent && (f.Principal != nil || f.Listener != nil || f.Protocol != nil || f.Software != nil) {
 		return nil, ErrNeedsAgent
+	}
+	if r.Incomplete && (f.Principal != nil || f.Software != nil) {
+		return nil, errMissedChannels
 	}
 	matches, err := Matcher(f)
 	if err != nil {
@@ -27,6 +36,12 @@ func (r *Result) Filter(f admin.DescribeFilter) ([]Row, error) {
 	for i := range r.Rows {
 		if matches(&r.Rows[i]) {
 			rows = append(rows, r.Rows[i])
+		}
+	}
+	if len(rows) == 0 && f.Principal != nil {
+		f.Principal = nil
+		if others, _ := r.Filter(f); slices.ContainsFunc(others, func(row Row) bool { return row.HasStandInPrincipal() }) {
+			return nil, ErrNeedsPrincipals
 		}
 	}
 	return rows, nil

@@ -43,6 +43,9 @@ func (s *Snapshot) Cluster() (*Cluster, error) {
 	c := &Cluster{Coverage: s.Coverage, Recording: s.Recorded, Brokers: len(byNode), Notes: []string{}, Incomplete: append([]string{}, s.Incomplete...)}
 	c.Least = kafkalist.BrokerFields
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+		if err := checkOverlap(node, byNode[node]); err != nil {
+			return nil, err
+		}
 		earlier, last := byNode[node][:len(byNode[node])-1], byNode[node][len(byNode[node])-1]
 		note, growth := node+": "+last.describe(), map[*document]int64{last: 0}
 		switch i := slices.IndexFunc(earlier, last.follows); {
@@ -66,6 +69,19 @@ func (s *Snapshot) Cluster() (*Cluster, error) {
 	}
 	slices.SortStableFunc(c.Rows, func(a, b *kafkalist.Row) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	return c, nil
+}
+
+// checkOverlap refuses recordings of a node that cover the same time, because their sum would count each open of that time
+// twice. The documents are sorted by their end.
+func checkOverlap(node string, documents []*document) error {
+	for i := 1; i < len(documents); i++ {
+		before, d := documents[i-1], documents[i]
+		if d.recording && d.coverage.From.Before(before.coverage.Until) {
+			return fmt.Errorf("%s and %s both record %s at %s, so their opens cannot be added up: give one of them",
+				before.name, d.name, node, textfmt.Time(before.coverage.Until.UnixMilli()))
+		}
+	}
+	return nil
 }
 
 // rowsByNode has an entry for each node that the document covers, even without connections.

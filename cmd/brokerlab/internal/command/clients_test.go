@@ -132,6 +132,25 @@ func TestClientsDiffReportsDifferingKeys(t *testing.T) {
 	}
 }
 
+func TestLintDoesNotPassIfTheBrokerDroppedAConfigurationThatMayBeInUse(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		dropped, connections int32
+		want                 int
+	}{{0, 4, 0}, {3, 1, 0}, {3, 4, 2}, {3, -1, 2}} {
+		client := pushingClient(1, "orders", pushedConfiguration("acks=all client.id=orders"))
+		client.More, client.Connections = c.dropped, c.connections
+		cluster := admintest.Start(t, brokerWithAPI(1, protocol.DefaultDescribeClientConfigsKey, func(kmsg.Request) kmsg.Response {
+			resp := protocol.NewPtrDescribeClientConfigsResponse()
+			resp.Clients = append(resp.Clients, client)
+			return resp
+		}))
+		if got := run(t, "brokerlab", "clients", "lint", "--bootstrap-server", cluster.Addr(0)); got.code != c.want {
+			t.Errorf("%+v: clients lint = %+v", c, got)
+		}
+	}
+}
+
 func TestClientsAreLinted(t *testing.T) {
 	t.Parallel()
 	var asked []*protocol.DescribeClientConfigsRequest

@@ -44,6 +44,7 @@ func savedLists(t *testing.T) string {
 		"failed":     savedList(1, 1, `"errors": [{"nodeId": 2, "error": "timeout"}],`, "al"),
 		"own":        strings.Replace(savedList(1, 1, "", "al", "bob"), `"SSL"`, `"SSL", "softwareName": "brokerlab"`, 1),
 		"later":      strings.Replace(strings.ReplaceAll(savedList(1, 9, `"recording": true,`, "al"), "T00", "T01"), `"clientPort": 901`, `"opens": 5`, 1),
+		"meanwhile":  savedList(1, 5, `"recording": true,`), "beside": savedList(2, 5, `"recording": true,`),
 		"recorded": `{"recording": true, "coverage": {"from": "2026-01-01T00:00:00Z", "until": "2026-01-01T00:10:00Z", "nodes": [{"nodeId": 1}]}, "connections": [
 			{"nodeId": 1, "clientAddress": "10.0.0.2", "opens": 2}, {"nodeId": 1, "clientAddress": "10.0.0.2", "principal": "User:al", "opens": 300}]}`,
 	} {
@@ -91,6 +92,8 @@ func TestSnapshotsAreReadAsOneCluster(t *testing.T) {
 		{"clients @recorded", 0, "PRINCIPAL ADDRESS SOFTWARE OPENS|User:al 10.0.0.2 - 300|- 10.0.0.2 - 2|"},
 		{"list @recorded @later --group-by principal", 0, "|User:al 305|"},
 		{"list @recorded @later", 0, "(later, without client IDs) and opens from 2026-01-01T00:00:00Z"},
+		{"list @recorded @meanwhile", 1, "meanwhile and recorded both record node 1"},
+		{"list @recorded @beside --group-by principal", 0, "|User:al 300|"},
 		{"list @failed --format json", 1, "failed lacks connections of node 2: timeout"},
 		{"clients @failed", 1, "|1 client on 1 broker"},
 		{"list @late @kernel --principal User:al", 2, "--principal: unknown in these snapshots, or in one of them"},

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,7 +30,8 @@ default.
 
 With --processing-time, max.poll.interval.ms is also checked against the time that the application needs per record.
 
-Needs DESCRIBE on the cluster. Exit status: 0 without findings, 2 if no client matches, otherwise 1.`,
+Needs DESCRIBE on the cluster. Exit status: 0 without findings, 2 if no client matches or the broker has dropped
+configurations that may be in use, otherwise 1.`,
 		Example: `  brokerlab clients lint --bootstrap-server localhost:9092
   brokerlab clients lint --bootstrap-server localhost:9092 --processing-time 700ms`,
 		Args: cobra.NoArgs,
@@ -91,6 +93,10 @@ func (o *clientsLintOptions) print(env cli.Env, clients []observe.Pusher, queryE
 	}
 	if err == nil && queryErr == nil && len(findings) > 0 {
 		return cli.Failed(nil)
+	}
+	if i := slices.IndexFunc(clients, func(c observe.Pusher) bool { return c.MayLackCurrent() }); err == nil && queryErr == nil && i >= 0 {
+		return cli.NotRun(fmt.Errorf("not all configurations were checked: the broker has dropped %d of %s. "+
+			"Give each client its own client.id", clients[i].More, clientTitle(&clients[i])))
 	}
 	return err
 }

@@ -178,7 +178,7 @@ func nextToJSON(n *protocol.DescribeLimitsResponseNext) *jsonNext {
 }
 
 // limitValue returns a pointer to n, or nil if n means that there is no limit.
-func limitValue(n int64) *int64 { return ptrIf(n != protocol.NoLimit, n) }
+func limitValue(n int64) *int64 { return ptrIf(n != protocol.NoLimit && n != kafkalimits.Unknown, n) }
 
 // finiteOrNull returns a pointer to f, or nil if f is NaN or infinite, which JSON cannot represent.
 func finiteOrNull(f float64) *float64 { return ptrIf(!math.IsNaN(f) && !math.IsInf(f, 0), f) }
@@ -208,7 +208,7 @@ func noteUncounted(env cli.Env, responses []*protocol.DescribeLimitsResponse) {
 	for _, resp := range responses {
 		if kafkalimits.FromConfigs(resp) && len(resp.Addresses) > 0 && kafkalimits.IsHostName(resp.Addresses[0].Address) {
 			fmt.Fprintf(env.Stderr, "brokerlab: broker %d has a limit for the host name %s, which is not resolved here: "+
-				"the row of its address shows the default instead\n", resp.NodeID, textfmt.Printable(resp.Addresses[0].Address))
+				"the limit of an address without an override is unknown\n", resp.NodeID, textfmt.Printable(resp.Addresses[0].Address))
 		}
 		for i := range resp.Listeners {
 			if q := &resp.Listeners[i].AcceptQueue; q.Why != "" {
@@ -403,6 +403,9 @@ func addressRows(resp *protocol.DescribeLimitsResponse) [][]string {
 		maxConnections := formatQuantity(plainCount, float64(addr.Max))
 		rate := textfmt.Unknown
 		maxRate := formatQuantity(perSecond, float64(addr.Rate))
+		if addr.Max == kafkalimits.Unknown {
+			maxConnections = textfmt.Unknown
+		}
 		if addr.MaxSetBy != "" && addr.MaxSetBy != "max.connections.per.ip" {
 			maxConnections += " (own)"
 		}
