@@ -35,7 +35,7 @@ type Lab struct {
 	StatedPasswords map[string]bool `json:"-"`
 	// Vars are the variables that the file declares, by name.
 	Vars map[string]Variable `json:"-"`
-	// VarWarnings describe references that look like misspelled variables, and were not replaced.
+	// VarWarnings describe references in the code of a cmd that look like misspelled variables.
 	VarWarnings []string `json:"-"`
 	// Notes are texts that brokerlab check repeats in its reports.
 	Notes []string `json:"-"`

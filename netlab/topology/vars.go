@@ -170,18 +170,20 @@ func (d *decoder) declareVars(root ast.Node, overrides map[string]string) {
 }
 
 // substitute replaces the references to declared variables in one value, and turns an escaped $$NAME into $NAME. It
-// leaves other references unchanged, with a warning if they look misspelled.
+// refuses an unescaped reference that looks misspelled, and leaves all others unchanged.
 func (d *decoder) substitute(path, text string) string {
 	if len(d.vars.declared) == 0 {
 		return text
 	}
 	return referencePattern.ReplaceAllStringFunc(text, func(ref string) string {
-		if !d.vars.isDeclared(ref) {
-			d.warnOfMisspelling(path, ref)
+		switch isDeclared := d.vars.isDeclared(ref); {
+		case !isDeclared && d.vars.nearestName(ref) == "":
 			return ref
-		}
-		if strings.HasPrefix(ref, "$$") {
+		case strings.HasPrefix(ref, "$$"):
 			return ref[1:]
+		case !isDeclared:
+			d.rejectValue(path, "%s is not declared in vars: did you mean $%s? To keep it as text, write $%[1]s", ref, d.vars.nearestName(ref))
+			return ref
 		}
 		value := d.vars.declared[referredName(ref)].Value
 		d.vars.usedAt[path] = append(d.vars.usedAt[path], referredName(ref))
@@ -221,12 +223,15 @@ func (d *decoder) decodeCommand(e mappingEntry, dest reflect.Value, depth int) {
 	}
 	for i, arg := range args {
 		path := fmt.Sprintf("%s[%d]", e.path, i)
+		isScript := len(args) == 1 || expectsScript(args[:i])
 		switch {
-		case !d.vars.occursIn(arg):
-			d.substitute(e.path, arg) // called only to warn of misspellings
-		case len(args) == 1 || expectsScript(args[:i]): // the shell replaces them
-		case referencePattern.FindString(arg) == arg:
+		case !isScript && referencePattern.FindString(arg) == arg:
 			args[i] = d.substitute(path, arg)
+		case !d.vars.occursIn(arg):
+			for _, ref := range referencePattern.FindAllString(arg, -1) { // in code, it may be a variable of that code
+				d.warnOfMisspelling(e.path, ref)
+			}
+		case isScript: // the shell replaces them
 		default:
 			d.rejectValue(path,
 				"a variable in a cmd list must be a whole argument, as in [./app, --count, $pods]; or write cmd as one string")

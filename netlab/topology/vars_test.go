@@ -25,11 +25,12 @@ func TestAVariableStaysOneValue(t *testing.T) {
 	const odd = "a, b}: \"'\n- $pods; $(true) #"
 	lab, err := loadWithVars(t, `
 topics: {t: {partitions: $pods}}
-notes: [$v, "${pods}0", $$pods, $pods_all, "${file:/x:y}", $HOME, $pod]
+notes: [$v, "${pods}0", $$pods, $pods_all, "${file:/x:y}", $HOME, $$pod]
 nodes:
   a: {kind: exec, cmd: 'echo "$v"', env: {pods: own}}
   b: {kind: exec, cmd: [env, bash, -o, pipefail, -ec, $v, name, $v]}
   c: {kind: exec, cmd: [kcat, -c, $pods]}
+  d: {kind: exec, cmd: 'for pod in a b; do echo $pod ; done'}
 vars: {pods: 3, v: x}
 `, map[string]string{"v": odd, "HOME": "undeclared"})
 	g.Expect(err).NotTo(gomega.HaveOccurred())
@@ -51,6 +52,8 @@ func TestAVariableThatWouldNotBeReplacedIsRefused(t *testing.T) {
 		"vars: {n: 1}\nnodes: {a: {kind: kafka, config: {$n: 1}}}":          "only values",
 		"vars: {n: 1}\nnodes: {a: {kind: exec, cmd: [python3, -c, f($n)]}}": "whole argument",
 		"vars: {pods: 1}\ntopics: {t: {partitions: $pod}}":                  "$pods?",
+		"vars: {pods: 1}\nnotes: [app-$pod]":                                "$pods?",
+		"vars: {pods: 1}\nnodes: {a: {kind: exec, cmd: [./load, $pod]}}":    "$pods?",
 		"vars: {n: 1, m: $n}":                                               "cannot use a variable",
 		"vars: {a-b: 1}":                                                    "invalid variable name",
 		"vars: {BROKERLAB_LAB: 1}":                                          "reserved",
