@@ -131,10 +131,11 @@ func (c *Client) askKnownBrokers(ctx context.Context) (found *kmsg.MetadataRespo
 	known := c.lastMetadata.Load().Brokers
 	for _, r := range c.lookupRoutes(known) {
 		resp, err := asMetadata(sendWithRetry(ctx, r.broker, brokersRequest()))
-		if c.noteResult(r.address, err); err != nil {
-			if firstErr = cmp.Or(firstErr, err); ctx.Err() != nil {
-				break
-			}
+		c.noteResult(r.address, err)
+		firstErr = cmp.Or(firstErr, err)
+		if err != nil && ctx.Err() != nil {
+			break
+		} else if err != nil {
 			continue
 		}
 		found, responder = resp, r.broker

@@ -109,7 +109,7 @@ func TestAPollingClientOpensOneConnectionForEachAddress(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer cl.Kgo.Close() //nolint:gocritic // two rounds
+		t.Cleanup(cl.Kgo.Close)
 		for range 3 {
 			if _, err := cl.Admin.ListClientConnections(t.Context(), admin.ListFilter{}); err != nil {
 				t.Fatal(err)

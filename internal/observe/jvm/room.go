@@ -42,9 +42,10 @@ func checkHeap(pid int) error {
 		return nil //nolint:nilerr // a JVM need not share its counters
 	}
 	defer file.Close() //nolint:errcheck // only read
-	c, err := readCounters(file)
-	if err != nil || !strings.HasPrefix(c.texts[fullCollector], "G1") {
-		return nil //nolint:nilerr // nor have a known format
+
+	c, _ := readCounters(file) // counters of an unknown format name no collector
+	if !strings.HasPrefix(c.texts[fullCollector], "G1") {
+		return nil
 	}
 	size := c.numbers[oldMax]
 	free, needed := size-c.numbers[oldUsed], max(heapRoom, int64(float64(size)*(1-fullShare)))
