@@ -21,10 +21,17 @@ type judge struct {
 	budgets map[string]budget // by the name of their bound
 }
 
+// usualKernelBytes is about what Linux takes for one end of an idle TCP connection.
+const usualKernelBytes = 4000
+
 // Judge returns the bounds and the proposal. An error says why there is no proposal. The answer then has the bounds
 // and the reasoning up to that point.
 func Judge(e *Evidence) (Answer, error) {
 	j := &judge{Evidence: e.withoutConnected(), budgets: map[string]budget{}}
+	if e.KernelBytes == 0 {
+		j.KernelBytes = usualKernelBytes
+		j.explain("kernel memory was not measured, so each socket counts with %s bytes", count(j.KernelBytes))
+	}
 	if e.ConnectedTLS > 0 {
 		j.explain("all counts include the %s open TLS connections, so the idle broker is taken without their cost",
 			count(e.ConnectedTLS))
@@ -86,11 +93,8 @@ func (j *judge) boundResident() error {
 	if err != nil {
 		return err
 	}
-	kernel := "; kernel memory is not known"
-	if j.KernelBytes > 0 {
-		kernel = fmt.Sprintf(", plus %s in the kernel", count(j.KernelBytes))
-	}
-	j.explain("the proposal counts each connection as the largest kind: %s bytes%s", count(largest.Resident), kernel)
+	j.explain("the proposal counts each connection as the largest kind: %s bytes, plus %s in the kernel",
+		count(largest.Resident), count(j.KernelBytes))
 	ceiling := 0.0
 	if idle := j.Kinds[0].Resident; idle > 0 {
 		ceiling = float64(j.Memory-j.IdleResident) / (idle + j.KernelBytes)

@@ -56,7 +56,7 @@ func TestTheLowestBoundGivesTheProposal(t *testing.T) {
 			e.JVM.OldGeneration = 0
 			e.JVM.RegionSize = 0
 		}), Heap, Heap, 666},
-		"buffers in --memory": {kafka(512, func(e *Evidence) { e.Memory = 850 * mib }), Memory, Heap, 232},
+		"buffers in --memory": {kafka(512, func(e *Evidence) { e.Memory = 850 * mib }), Memory, Heap, 226},
 		"few file descriptors": {
 			kafka(512, func(e *Evidence) { e.DescriptorLimit = 1024 }), Descriptors, Descriptors, 580,
 		},
@@ -100,9 +100,9 @@ func TestARequestTakesAtMostItsReceiveBufferOutsideTheHeap(t *testing.T) {
 	a, _ := Judge(e)
 	g := NewWithT(t)
 	g.Expect(a.Limits).To(Equal([]Limit{
-		{0, 447, Memory}, {16 * kib, 298, Memory}, {100 * kib, 108, Memory}, {mib, 61, Memory},
+		{0, 399, Memory}, {16 * kib, 276, Memory}, {100 * kib, 105, Memory}, {mib, 60, Memory},
 	}))
-	g.Expect(*a.Backlogged).To(Equal(54))
+	g.Expect(*a.Backlogged).To(Equal(52))
 }
 
 func TestG1RoundsARequestUpToItsShareOfRegions(t *testing.T) {
@@ -250,5 +250,18 @@ func TestTheNeededDescriptorsAreTheFewestThatKeepTheProposal(t *testing.T) {
 		g := NewWithT(t)
 		g.Expect(under(a.DescriptorsNeeded).Connections).To(Equal(a.Connections))
 		g.Expect(under(a.DescriptorsNeeded - 1).Connections).To(BeNumerically("<", a.Connections))
+	}
+}
+
+func TestKernelMemoryThatWasNotMeasuredDoesNotRaiseTheProposal(t *testing.T) {
+	g := NewWithT(t)
+	for _, e := range []*Evidence{native(256 * mib), kafka(512, func(e *Evidence) { e.Memory = 850 * mib })} {
+		e.KernelBytes = 4000
+		measured, err := Judge(e)
+		g.Expect(err).NotTo(HaveOccurred())
+		e.KernelBytes = 0
+		unmeasured, err := Judge(e)
+		g.Expect(err).NotTo(HaveOccurred())
+		g.Expect(unmeasured.Connections).To(Equal(measured.Connections))
 	}
 }

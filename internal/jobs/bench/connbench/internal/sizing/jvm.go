@@ -171,10 +171,7 @@ func (j *judge) boundJavaProcess() error {
 	}
 	j.explain("outside the heap, each connection has a buffer for fetches, and a socket in which its request waits")
 	j.notMeasured("responses and further requests that wait in sockets, which a container counts")
-	ceiling := 0.0
-	if j.KernelBytes > 0 {
-		ceiling = (float64(j.Memory) - idle) / j.KernelBytes
-	}
+	ceiling := (float64(j.Memory) - idle) / j.KernelBytes
 	j.budgets[Memory] = budget{allowed, j.processCost}
 	cost := j.processCost(j.recordSize())
 	why := division(allowed, cost) + " outside the heap"
