@@ -64,6 +64,7 @@ func matchEnum(text string, validValues []string) (string, bool) {
 // partition by default.
 func (r *resolver) resolveTopics(f *File) []Topic {
 	var topics []Topic
+	partitions := 0
 	for _, name := range naturalKeys(f.Topics) {
 		path, t := "topics."+name, f.Topics[name]
 		if kafkaconfig.CheckTopicName(name) != "" {
@@ -71,11 +72,16 @@ func (r *resolver) resolveTopics(f *File) []Topic {
 		}
 		if t.Partitions < 0 || t.Partitions > maxPartitions {
 			r.errorAt(path+".partitions", "partitions is %d: want 1 to %d", t.Partitions, maxPartitions)
+		} else {
+			partitions += max(t.Partitions, 1)
 		}
 		if t.CleanupPolicy != "" && t.CleanupPolicy != "delete" {
 			r.errorAt(path+".cleanup-policy", "cleanup-policy is %.40q: want delete, or no key", t.CleanupPolicy)
 		}
 		topics = append(topics, Topic{Name: name, Partitions: max(t.Partitions, 1), CleanupPolicy: t.CleanupPolicy})
+	}
+	if partitions > maxTotalPartitions {
+		r.errorAt("topics", "the topics have %d partitions: want at most %d in all", partitions, maxTotalPartitions)
 	}
 	return topics
 }

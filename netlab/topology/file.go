@@ -122,7 +122,7 @@ type FileSubnet struct {
 	// The CIDR ranges of one subnet.
 	CIDR Strings `json:"cidr,omitempty"`
 	// The number of subnets to create, named NAME-1, NAME-2 and so on. Needs the "from" key.
-	Count int `json:"count,omitempty" jsonschema:"minimum=1"`
+	Count int `json:"count,omitempty" jsonschema:"minimum=1,maximum=2000"`
 	// The CIDR range (or one IPv4 and one IPv6 range) to divide into subnets, in order. Blocks used elsewhere in the
 	// file are skipped.
 	From Strings `json:"from,omitempty"`
@@ -159,7 +159,7 @@ type FileTLS struct {
 // FileTopic is one topic.
 type FileTopic struct {
 	// The number of partitions. Default: 1.
-	Partitions int `json:"partitions,omitempty" jsonschema:"minimum=1"`
+	Partitions int `json:"partitions,omitempty" jsonschema:"minimum=1,maximum=1000"`
 	// delete lets the topic take records without a key, whatever the broker's log.cleanup.policy. Default: that policy.
 	CleanupPolicy string `json:"cleanup-policy,omitempty" jsonschema:"enum=delete"`
 }

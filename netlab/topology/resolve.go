@@ -52,6 +52,10 @@ func (f *File) resolve(r *reporter, dir string) *Lab {
 	if len(f.Nodes)+len(f.Subnets) == 0 && len(r.problems) == 0 {
 		r.errorAt("", "has neither nodes nor subnets")
 	}
+	if len(f.Nodes) > maxNodes {
+		r.errorAt("nodes", "the lab has %d nodes: want at most %d", len(f.Nodes), maxNodes)
+		return lab
+	}
 	for _, name := range naturalKeys(f.Nodes) {
 		path := "nodes." + name
 		res.checkName(path, name)
@@ -94,7 +98,8 @@ type resolver struct {
 	claimed          prefixTable
 	exposedBy        map[Port]string
 	generatedSubnets map[string][]Subnet // maps a key under "subnets" to the subnets that its "count" has generated
-	lacksListeners   bool                // those of a config-file could not be read, which has been reported
+	totals           clientTotals
+	lacksListeners   bool // those of a config-file could not be read, which has been reported
 }
 
 // naturalKeys returns the keys of m in the order of [compareNatural].
@@ -285,6 +290,9 @@ func (r *resolver) generateSubnets(path, name string, s FileSubnet) []Subnet {
 		return nil
 	case len(s.From) == 0:
 		r.errorAt(path, "subnet %q needs from: the CIDR range to divide into %d subnets", name, s.Count)
+		return nil
+	case len(s.From) > maxPools:
+		r.errorAt(path+".from", "from has %d ranges: want at most %d", len(s.From), maxPools)
 		return nil
 	case len(s.Prefix) > 0 && len(s.Prefix) != len(s.From):
 		r.errorAt(path+".prefix", "prefix has %d lengths for %d pools", len(s.Prefix), len(s.From))

@@ -161,6 +161,9 @@ func (r *resolver) resolveScenario(clients map[string]FileClients, steps []FileS
 	for _, name := range naturalKeys(clients) {
 		fileGroup := clients[name]
 		scenario.Clients = append(scenario.Clients, r.resolveClientGroup(name, &fileGroup, lab))
+		if r.totals.exceeded() {
+			return nil
+		}
 	}
 	stepState := newStepResolver(r, lab, scenario.Clients)
 	for i := range steps {

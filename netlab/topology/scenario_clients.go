@@ -53,6 +53,9 @@ func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Cli
 	}
 	r.resolveClientOrigin(path, f, &group, lab)
 	r.resolveClientTargets(path, f, &group, lab)
+	if !r.addToTotals(path, &group) {
+		return group
+	}
 	r.resolveExtraOriginTargets(path, &group, lab)
 	protocol := r.optionalEnum(path, "protocol", f.Protocol, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 	group.Protocol = cmp.Or(protocol, group.Listener.Protocol)
