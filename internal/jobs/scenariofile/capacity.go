@@ -31,6 +31,7 @@ const (
 type demand struct {
 	total      int
 	handshakes int               // the most that the step has under way at one time
+	records    int64             // the bytes of one record of each producer, without those of real libraries
 	byBroker   map[string]int    // without the clients of exec nodes, whose brokers are not known
 	direct     []int             // the same clients by group
 	everywhere int               // the connections of applications that each broker may get, however many brokers there are
@@ -76,6 +77,10 @@ func mostHandshakes(c *topology.Clients) int {
 }
 
 func (d *demand) add(c *topology.Clients, lab *topology.Lab) {
+	isReal := c.App != nil && c.App.Real
+	if c.Behaviour == string(fleet.Produce) && !isReal {
+		d.records += int64(c.Count) * int64(c.RecordSize)
+	}
 	if c.App != nil {
 		d.addApplications(c, lab)
 		return

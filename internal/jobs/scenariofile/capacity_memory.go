@@ -16,9 +16,11 @@ const (
 	garbageBytesPerCPU = 512 << 20
 	// handshakeBytes is what a connection takes in addition until it is set up.
 	handshakeBytes = 64 << 10
-	processBytes   = 24 << 20 // of a node or a worker without connections
-	subnetBytes    = 512 << 10
-	runnerBytes    = 128 << 20 // with the lab's owner and the eBPF maps
+	// recordCopies is how often a record is in memory while it is sent: as its value, and in the request.
+	recordCopies = 2
+	processBytes = 24 << 20 // of a node or a worker without connections
+	subnetBytes  = 512 << 10
+	runnerBytes  = 128 << 20 // with the lab's owner and the eBPF maps
 )
 
 // checkMemory refuses a scenario that needs more memory than is available. The workers must have been counted.
@@ -26,18 +28,18 @@ func (s *Scenario) checkMemory(limits machine.Limits) error {
 	for _, d := range s.demands() {
 		if need := s.memoryFor(&d, limits.CPUs); need > limits.Memory {
 			return fmt.Errorf("%s: %d clients and their lab need about %d MiB of memory, and %d MiB are available: "+
-				"use fewer clients, or connect fewer at a time with parallel",
+				"use fewer clients or smaller records, or connect fewer at a time with parallel",
 				d.largest.At, d.total, need>>20, limits.Memory>>20)
 		}
 	}
 	return nil
 }
 
-// memoryFor estimates the peak of a demand in bytes. It leaves out records, storms of reconnects, JVMs and the user's
-// programs.
+// memoryFor estimates the peak of a demand in bytes. It leaves out stored records, storms of reconnects, JVMs and the
+// user's programs.
 func (s *Scenario) memoryFor(d *demand, cpus float64) int64 {
 	connections := int64(d.total)
 	garbage := min(connections*garbageBytes, int64(cpus*garbageBytesPerCPU))
 	lab := int64(len(s.lab.Nodes)+s.workers)*processBytes + int64(len(s.lab.Subnets))*subnetBytes + runnerBytes
-	return connections*connectionBytes + garbage + int64(d.handshakes)*handshakeBytes + lab
+	return connections*connectionBytes + garbage + int64(d.handshakes)*handshakeBytes + d.records*recordCopies + lab
 }

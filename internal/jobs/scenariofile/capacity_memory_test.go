@@ -30,3 +30,31 @@ func TestTheLargeExamplesAreRefusedWithNoMoreMemoryThanTheyTook(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRecordsOfProducersCountTowardsTheMemory(t *testing.T) {
+	for group, fits := range map[string]bool{
+		"behaviour: produce, record-size: 16MiB":  false,
+		"app: java-producer, record-size: 900KiB": false,
+		"behaviour: produce, record-size: 16KiB":  true,
+		"behaviour: consume":                      true,
+	} {
+		lab, err := topology.Parse("test.yaml", []byte(`name: test
+nodes: {b: {kind: broker}}
+subnets: {dc: {cidr: 10.1.0.0/16}}
+topics: {t: {}}
+clients: {c: {count: 2000, topic: t, `+group+`}}
+steps: [{connect: c, until: {connected: 100%}}]
+`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, err := plan.New("test.yaml", lab, plan.Flags{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &Scenario{plan: p, lab: p.Lab}
+		if err := s.checkMemory(machine.Limits{CPUs: 2, Memory: 1 << 30}); (err == nil) != fits {
+			t.Errorf("%s with 1 GiB = %v, want that it fits: %t", group, err, fits)
+		}
+	}
+}
