@@ -59,9 +59,9 @@ func shortageKind(err error) machine.Kind {
 const (
 	// spareFDs is the number of file descriptors that are reserved for the rest of the process.
 	spareFDs = 200
-	// clientBytes is the memory budget of one client, in this process and in the kernel, including the server's socket.
+	// ClientBytes is the memory budget of one client, in this process and in the kernel, including the server's socket.
 	// An idle TLS client needs about 6 KB and a pair of sockets about 8 KB. The rest is room for bursts.
-	clientBytes = 24 << 10
+	ClientBytes = 24 << 10
 )
 
 // checkResources checks that there are enough file descriptors, memory and ports for the plan. It returns all
@@ -105,7 +105,7 @@ func CheckMemory(n int) error {
 	if err != nil {
 		return err
 	}
-	if need := int64(n) * clientBytes; need > limits.Memory {
+	if need := int64(n) * ClientBytes; need > limits.Memory {
 		return refuse(&ShortageError{
 			What: "bytes of memory", Need: need, Have: limits.Memory, Hint: "use fewer clients", kind: machine.Memory,
 		})

@@ -300,11 +300,15 @@ type Pipe struct {
 func NewWorkers(pipes ...Pipe) *Workers {
 	w := &Workers{}
 	for _, p := range pipes {
-		w.workers = append(w.workers, &worker{
-			Pipe: p, encoder: json.NewEncoder(p.In), decoder: json.NewDecoder(bufio.NewReader(p.Out)),
-		})
+		w.attach(p)
 	}
 	return w
+}
+
+func (w *Workers) attach(p Pipe) {
+	w.workers = append(w.workers, &worker{
+		Pipe: p, encoder: json.NewEncoder(p.In), decoder: json.NewDecoder(bufio.NewReader(p.Out)),
+	})
 }
 
 // LostError reports a worker that has exited unexpectedly or can no longer be reached. The state of its clients is
@@ -411,16 +415,24 @@ func (e *workerError) Unwrap() error {
 // StartWorkers starts n worker processes without clients. newCommand returns the command for one process, which must
 // run [Serve] on its standard input and output.
 func StartWorkers(ctx context.Context, n int, newCommand func(context.Context) *exec.Cmd) (*Workers, error) {
-	var pipes []Pipe
-	for i := range n {
-		p, err := startWorker(newCommand(ctx))
-		if err != nil {
-			return nil, errors.Join(err, NewWorkers(pipes...).Close()) //nolint:contextcheck // Close has its own timeout
+	w := NewWorkers()
+	for range n {
+		if err := w.Start(newCommand(ctx)); err != nil {
+			return nil, errors.Join(err, w.Close()) //nolint:contextcheck // Close has its own timeout
 		}
-		p.Name = fmt.Sprintf("fleet worker %d", i)
-		pipes = append(pipes, p)
 	}
-	return NewWorkers(pipes...), nil
+	return w, nil
+}
+
+// Start adds a worker process without clients. cmd must run [Serve] on its standard input and output.
+func (w *Workers) Start(cmd *exec.Cmd) error {
+	p, err := startWorker(cmd)
+	if err != nil {
+		return err
+	}
+	p.Name = fmt.Sprintf("fleet worker %d", len(w.workers))
+	w.attach(p)
+	return nil
 }
 
 // OpenWorkers starts one process for each plan, as [StartWorkers] does, and opens the plans at the same time. Sources

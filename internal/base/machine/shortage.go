@@ -11,6 +11,7 @@ const (
 	CPU         Kind = "cpu"
 	Memory      Kind = "memory"
 	Descriptors Kind = "descriptors"
+	Threads     Kind = "threads"
 	Ports       Kind = "ports"
 	Namespaces  Kind = "namespaces"
 	ReadOnly    Kind = "read-only" // a file system that a lab must write to

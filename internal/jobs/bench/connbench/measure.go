@@ -34,7 +34,8 @@ type run struct {
 
 	memoryGuard memoryGuard
 
-	hasClients     bool // the workers have had a plan; until then they refuse commands about clients
+	hasClients     bool  // the workers have had a plan; until then they refuse commands about clients
+	assigned       []int // the clients that each worker was given since all were closed
 	batches        []batch
 	steps          []stepEvidence
 	clientShortage error            // why the clients could not start the next step
@@ -44,6 +45,7 @@ type run struct {
 	mu             sync.Mutex // guards the following fields, probes, and the result's samples and phases
 	live           Live
 	workerProgress fleet.Progress
+	clientPIDs     []int
 }
 
 // Run opens connections step by step, as o describes. The result's verdict says why the run ended. Without a result,

@@ -5,36 +5,16 @@ import (
 	"errors"
 	"time"
 
-	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
-
-// processesFor returns how many client processes are needed for so many connections. perProcess is as in [Options].
-func processesFor(connections, perProcess int) int {
-	if perProcess == 0 {
-		perProcess = connectionsPerProcess()
-	}
-	return max(1, (connections+perProcess-1)/perProcess)
-}
-
-// connectionsPerProcess returns how many connections a client process can hold on this machine.
-func connectionsPerProcess() int {
-	const (
-		most            = 15000 // keeps garbage collections short
-		spareFiles      = 400   // file descriptors that are not for connections
-		ifLimitIsUnread = 1000
-	)
-	limits, err := machine.ReadLimits()
-	if err != nil {
-		return ifLimitIsUnread
-	}
-	return max(1, min(int(limits.Descriptors)-spareFiles, most))
-}
 
 // connect opens n more clients, and returns when each client that was started is up or has failed. change, unless nil,
 // modifies their groups. Near the target's limits, connect opens the clients in several parts, and stops when there is
 // no [run.room] for more. It returns the size of each part.
 func (r *run) connect(ctx context.Context, n int, change func(*fleet.Group)) (parts []int, _ error) {
+	if err := r.startWorkersFor(ctx, n); err != nil {
+		return nil, err
+	}
 	r.fullProcess = nil
 	start := time.Now()
 	before := r.progress()
@@ -95,6 +75,7 @@ func (r *run) closeAll() error {
 		return nil
 	}
 	_, err := r.workers.CloseAll(fleet.RST)
+	clear(r.assigned)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.workerProgress.Up = 0
@@ -113,12 +94,11 @@ func (r *run) connections() int { return r.progress().Up + r.probes.count() }
 
 // workerPlans divides n more clients among the workers. change, unless nil, modifies each group.
 func (r *run) workerPlans(n int, change func(*fleet.Group)) []fleet.Plan {
-	workers := len(r.workers.PIDs())
-	plans := make([]fleet.Plan, workers)
-	for i := range plans {
-		clients := share(n, workers, i)
+	parts := r.assignClients(n)
+	plans := make([]fleet.Plan, len(parts))
+	for i, clients := range parts {
 		plan := r.nextPlan(clients)
-		plan.Parallel = max(1, r.options.Parallel/workers)
+		plan.Parallel = max(1, min(r.options.Parallel, n)*clients/n)
 		plan.Rate = r.options.Rate * float64(clients) / float64(n)
 		plan.StopAtFailure = true
 		for k := range plan.Groups {

@@ -22,7 +22,7 @@ var ErrInterrupted = errors.New("interrupted")
 // ErrWrongProcess is wrapped by the error of a run whose [Target.PID] is not the process that serves the target.
 var ErrWrongProcess = errors.New("wrong process")
 
-// prepare tests one connection to each target, reads the target's limits, and starts the client processes.
+// prepare tests one connection to each target, reads the target's limits, and takes the fleet workers.
 func (r *run) prepare(ctx context.Context) error {
 	r.startPhase(phaseConnecting, 0)
 	if how := r.outOfMemory(); how != "" {
@@ -54,15 +54,8 @@ func (r *run) prepare(ctx context.Context) error {
 	if r.options.Workers != nil {
 		return r.gatherWorkers(ctx)
 	}
-	return r.startWorkers(ctx)
-}
-
-// startWorkers starts as many client processes on this machine as the largest step needs.
-func (r *run) startWorkers(ctx context.Context) (err error) {
-	processes := processesFor(slices.Max(r.options.Steps), r.options.PerProcess)
-	r.result.Load.Processes = processes
-	r.workers, err = fleet.StartWorkers(context.WithoutCancel(ctx), processes, r.options.Worker)
-	return err
+	r.workers = fleet.NewWorkers()
+	return nil
 }
 
 // measuredConnection sends requests over one of the connections that the workers hold to a target.

@@ -54,9 +54,8 @@ func (r *run) startSampling(ctx context.Context) (stop func()) {
 // sample takes samples until ctx ends.
 func (r *run) sample(ctx context.Context) {
 	targetPIDs := r.result.Target.PIDs
-	clientPIDs := r.localClientPIDs()
 	read := func() cpuReading {
-		return cpuReading{at: time.Now(), target: sumCPUTime(targetPIDs), clients: sumCPUTime(clientPIDs)}
+		return cpuReading{at: time.Now(), target: sumCPUTime(targetPIDs), clients: sumCPUTime(r.localClientPIDs())}
 	}
 	tick := time.NewTicker(sampleEvery)
 	defer tick.Stop()

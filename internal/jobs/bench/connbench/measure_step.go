@@ -60,6 +60,9 @@ func (r *run) runStep(ctx context.Context, want int) (canContinue bool, _ error)
 func (r *run) connectStep(ctx context.Context, s *stepEvidence) error {
 	connectionsBefore := r.connections()
 	failedBefore := r.progress().Failed
+	if err := r.startWorkersFor(ctx, s.Want-connectionsBefore); err != nil { // before the step's time begins
+		return err
+	}
 	r.startPhase(phaseConnecting, s.Want)
 	if _, err := r.takeWorkerLoads(); err != nil { // discards the load before the step
 		return err

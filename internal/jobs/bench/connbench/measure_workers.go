@@ -150,14 +150,6 @@ func (r *run) connectingSpan(waited span) span {
 	return span{from, to}
 }
 
-// localClientPIDs returns the client processes that the run has started itself.
-func (r *run) localClientPIDs() []int {
-	if r.remote != nil {
-		return nil
-	}
-	return r.workers.PIDs()
-}
-
 // usesThisMachine reports whether a target or some clients are known to run on this machine.
 func (r *run) usesThisMachine() bool {
 	hasTarget := slices.ContainsFunc(r.options.Targets, func(t Target) bool { return r.targets[t.Name].isLocal() })

@@ -97,6 +97,9 @@ func (v *verifier) runPhases(ctx context.Context) error {
 	if err := cmp.Or(v.checkOtherLimits(), v.checkMachine()); err != nil {
 		return err
 	}
+	if err := checkCapacity(v.machine, v.verification.Clients, v.size.Proposal); err != nil {
+		return err
+	}
 	if v.records != nil {
 		if err := v.records.check(v.machine); err != nil {
 			return err

@@ -25,12 +25,11 @@ func (v *verifier) runStorms(ctx context.Context) error {
 		shortestGap       = 5 * time.Second
 		requestsPerSecond = 500 // of all clients together, at most
 	)
-	processes := processesFor(v.verification.Clients, v.options.PerProcess)
-	workers, err := fleet.StartWorkers(context.WithoutCancel(ctx), processes, v.options.Worker)
-	if err != nil {
+	workers := fleet.NewWorkers()
+	defer workers.Close() //nolint:errcheck,contextcheck // a lost worker has failed a phase; Close has its own timeout
+	if err := v.options.growWorkers(ctx, workers, v.verification.Clients); err != nil {
 		return err
 	}
-	defer workers.Close() //nolint:errcheck,contextcheck // a lost worker has failed a phase; Close has its own timeout
 	s := &storm{
 		verifier: v, clients: fleet.NewWorkerPopulation(workers, 1),
 		requestGap: max(shortestGap, time.Duration(v.size.Proposal)*time.Second/requestsPerSecond),
