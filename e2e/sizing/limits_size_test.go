@@ -453,3 +453,10 @@ func TestAListenerWithoutTLSIsRefusedBeforeKafkaStarts(t *testing.T) {
 			Expect(t, 2, "--listener", "bench connections --gc")
 	}
 }
+
+func TestARecordSizeIsRefusedForARunningBrokerThatIsSizedWithoutRecords(t *testing.T) {
+	t.Parallel()
+	b := harness.StartBroker(t)
+	harness.Brokerlab(t, "limits", "size", "--bootstrap-server", b.Address("SSL"), "--command-config",
+		b.ClientProperties(t, "SSL", false), "--memory", "1GiB", "--record-size", "1MiB").Expect(t, 2, "--record-size")
+}

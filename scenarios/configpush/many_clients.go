@@ -19,8 +19,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// hugePushKeys returns the number of keys in a huge push: 100,000 times the run's scale.
-func hugePushKeys() int { return stage.Scale(100_000) }
+// hugePushKeys returns the number of keys in a huge push: 100,000, or fewer at a scale below 1.
+func hugePushKeys() int { return min(stage.Scale(100_000), 100_000) }
 
 // applicationConfigs returns a typical client configuration. The values of client.id and linger.ms contain the
 // placeholder [fleet.Number], so they differ between the clients of a group.

@@ -75,7 +75,8 @@ each run.
 The steps are the powers of ten up to --max, unless --steps is given. The run ends at the last step, at the first client that
 fails, or when the p99 of first responses exceeds --max-latency. At most of Kafka's limits a connection waits instead of
 failing, so a client with no response within --timeout counts as failed. If it has the broker's process, the run also stops
-short of the broker's file descriptor limit, at which Apache Kafka exits, and of its container's memory limit.
+short of the broker's file descriptor limit, at which Apache Kafka exits, and of its container's memory limit. A last step
+whose clients this machine cannot hold is refused.
 
 A step of fewer than 1,000 connections has no memory figures, and does not wait for memory to settle. It has them with --settle,
 --gc, --save, --format json, --report, --compare, --baseline or an assertion about memory.
@@ -144,7 +145,7 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 	f.IntVar(&o.parallel, "parallel", 48, "maximum `number` of clients that are connecting at a time")
 	f.DurationVar(&o.timeout, "timeout", 10*time.Second, "a client with no first response within this `time` has failed")
 	f.DurationVar(&o.maxLatency, "max-latency", 0, "stop when the p99 of first responses exceeds this `time`; 0: no bound")
-	f.IntVar(&o.warmUp, "warm-up", -1, "`connections` to open and close before the first step (-1: a tenth of the last step, at most 1,000)")
+	f.IntVar(&o.warmUp, "warm-up", -1, "`connections` to open and close before the first step (-1: a tenth of the last step, up to 1,000)")
 	f.DurationVar(&o.settle, "settle", 3*time.Second, "read idle memory once it has not fallen for this `time`; 0: do not wait")
 	f.BoolVar(&o.atLimit, "at-limit", false, "at the limit, also measure admission time, request latency and rate accuracy")
 	f.BoolVar(&o.collect, "gc", false, "run a full garbage collection in a Java target before reading memory (pauses it; needs jattach or jcmd)")
@@ -232,6 +233,12 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return cli.NotRun(err)
 	}
+	connections := max(slices.Max(steps), o.warmUp)
+	if o.crew == nil { // each fleet worker checks its own machine
+		if err = connbench.CheckCapacity(connections, o.parallel); err != nil {
+			return cli.NotRun(fmt.Errorf("%w: lower --max, --steps or --warm-up, or add machines with --workers", err))
+		}
+	}
 	if len(o.targets) > 0 {
 		return o.runProducts(ctx, env, others)
 	}
@@ -240,7 +247,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 		return err
 	}
 	o.produceTopic = o.producedTopic()
-	options, release, err := o.open(ctx, env, max(slices.Max(steps), o.warmUp), o.yes)
+	options, release, err := o.open(ctx, env, connections, o.yes)
 	if err != nil {
 		return err
 	}

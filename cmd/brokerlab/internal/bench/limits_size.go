@@ -17,6 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/internal/base/proc"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchlab"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
@@ -155,6 +156,9 @@ func (o *limitsSizeOptions) check() error {
 		return cli.Usage(fmt.Sprintf("--connections (%d) must be at least 1, and --settle (%v) positive",
 			o.connections, o.settle))
 	}
+	if err = connbench.CheckCapacity(o.connections, 0); err != nil {
+		return cli.NotRun(fmt.Errorf("%w: lower --connections", err))
+	}
 	return o.prepareReport()
 }
 
@@ -217,6 +221,9 @@ func (o *limitsSizeOptions) measureRunning(ctx context.Context, env cli.Env) ([]
 	}
 	if !options.Protocol.TLS() {
 		return nil, needsTLS(fmt.Sprintf("the target's protocol is %s: use an SSL or SASL_SSL listener", options.Protocol))
+	}
+	if o.recordSize != "" && !proc.PID(options.Targets[0].PID).IsJava() {
+		return nil, cli.Usage("--record-size needs Apache Kafka: any other broker is sized without records")
 	}
 	if o.Servers != "" {
 		err = o.useCgroupLimit(options.Targets[0].PID)

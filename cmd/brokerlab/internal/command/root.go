@@ -117,6 +117,7 @@ func groupCommands(root *cobra.Command) {
 func finish(c *cobra.Command, env cli.Env) *cobra.Command {
 	c.SilenceUsage, c.SilenceErrors = true, true
 	cli.RefuseRepeatedInputs(c)
+	limitFlags(c)
 	c.SetIn(env.Stdin)
 	c.SetOut(env.Stdout)
 	c.SetErr(env.Stderr)

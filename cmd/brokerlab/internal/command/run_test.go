@@ -43,7 +43,7 @@ func TestRunWithInvalidArgumentsExitsWithTwo(t *testing.T) {
 		{[]string{"--focus", ""}, "--focus is empty"},
 		{[]string{"--report", "run_test.go/report"}, "--report run_test.go/report: "},
 		{[]string{"--scale", "0"}, "must be above 0"},
-		{[]string{"--scale", "NaN"}, "must be above 0"},
+		{[]string{"--scale", "NaN"}, "at most 100"},
 		{[]string{"--repeat", "0"}, "must be above 0"},
 		{[]string{"--shard", "5/4"}, "want PART/OF"},
 		{[]string{"--shard", "900/900", "--list"}, "shard 900/900 is empty"},

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -189,7 +188,7 @@ func (o *runOptions) runnerOptions(ctx context.Context, names []string, out io.W
 		Workers: o.workers, WorkersConfig: o.workersConfig, Interrupted: ctx.Done(),
 	}
 	switch {
-	case o.scale <= 0 || math.IsNaN(o.scale) || math.IsInf(o.scale, 0):
+	case o.scale <= 0:
 		return options, fmt.Errorf("invalid --scale %v: must be above 0", o.scale)
 	case o.repeat < 1:
 		return options, fmt.Errorf("invalid --repeat %d: must be above 0", o.repeat)
