@@ -300,8 +300,8 @@ var perListenerByProperty = sync.OnceValue(func() map[string]bool {
 })
 
 // decode fills target, a pointer to [properties] or [listenerProperties], from the settings in a scope. A property that
-// is not set gets its default. An invalid value is recorded as a problem. If Kafka's rules or the limit on threads reject
-// the value, the field also gets its default.
+// is not set gets its default. An invalid value is recorded as a problem. If Kafka's rules or the limit on threads
+// reject the value, the field also gets its default.
 func (l *configLoader) decode(target any, s scope) {
 	fields := reflect.ValueOf(target).Elem()
 	for _, p := range listProperties(fields.Type()) {
@@ -312,8 +312,8 @@ func (l *configLoader) decode(target any, s scope) {
 		key, configured, ok := l.lookup(p.name, propertyScope)
 		value := p.defaultValue
 		if ok {
-			err := cmp.Or(checkKafkaValue(p.name, configured.value), dynamicconfig.CheckThreadLimit(p.name, configured.value))
-			if err != nil {
+			limitErr := dynamicconfig.CheckThreadLimit(p.name, configured.value)
+			if err := cmp.Or(checkKafkaValue(p.name, configured.value), limitErr); err != nil {
 				l.addProblem(key, "%w", err)
 			} else {
 				value = configured.value

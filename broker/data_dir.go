@@ -53,8 +53,8 @@ func openDataDir(path, clusterID string, nodeID int32) (*dataDir, error) {
 	return d, nil
 }
 
-// checkDataIsInFirst returns an error if the first of several log directories is new and a later one is not. Kafka would
-// find the data there, but this broker would start without its topics and ACLs.
+// checkDataIsInFirst returns an error if the first of several log directories is new and a later one is not. Kafka
+// would find the data there, but this broker would start without its topics and ACLs.
 func checkDataIsInFirst(dirs []string) error {
 	hasData := func(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, metaFile))

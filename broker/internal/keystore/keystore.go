@@ -210,8 +210,8 @@ func (s Store) read(prefix string) ([]byte, error) {
 // maxFileSize limits the file of a store. A bundle of all public CAs has less than 1 MiB.
 const maxFileSize = 16 << 20
 
-// ReadFile returns the content of a file with keys or certificates, and refuses one that is too large to be a store. The
-// error is an [*os.PathError].
+// ReadFile returns the content of a file with keys or certificates, and refuses one that is too large to be a store.
+// The error is an [*os.PathError].
 func ReadFile(path string) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {

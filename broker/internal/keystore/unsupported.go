@@ -63,8 +63,8 @@ type certificateOutline struct {
 
 var errNotCertificate = errors.New("not an X.509 certificate")
 
-// parseUsableCertificate parses a DER certificate whose public key Go can use. If the data is no certificate at all, the
-// error is [errNotCertificate]. Any other error names the subject.
+// parseUsableCertificate parses a DER certificate whose public key Go can use. If the data is no certificate at all,
+// the error is [errNotCertificate]. Any other error names the subject.
 func parseUsableCertificate(der []byte) (*x509.Certificate, error) {
 	cert, err := parseCertificate(der)
 	if err == nil && cert.PublicKeyAlgorithm != x509.UnknownPublicKeyAlgorithm && cert.PublicKeyAlgorithm != x509.DSA {
@@ -80,7 +80,8 @@ func parseUsableCertificate(der []byte) (*x509.Certificate, error) {
 	return nil, fmt.Errorf("%s: %w", principal.Subject(outline.TBS.Subject.FullBytes), explainKey(err))
 }
 
-// withoutASN1Details replaces an error of encoding/asn1, which prints Go's structures. The libraries keep only its text.
+// withoutASN1Details replaces an error of encoding/asn1, which prints Go's structures. The libraries keep only its
+// text.
 func withoutASN1Details(err error) error {
 	if errorContains(err, "asn1: ") {
 		return errors.New("invalid ASN.1 data")
