@@ -16,8 +16,8 @@ func (e *authorizerError) Error() string {
 	return e.finding + `
 This proxy has no authorizer.class.name, so any client could do all that Kafka allows the proxy. Set
   authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
-and super.users, then copy Kafka's ACLs (docs/proxy.md). To allow everybody on purpose, also set
-  allow.everyone.if.no.acl.found=true`
+and super.users, then copy Kafka's ACLs (docs/proxy.md). To allow anonymous clients everything, set
+  super.users=User:ANONYMOUS`
 }
 
 // checkAuthorizer returns an [authorizerError] if [Config.RefuseAuthorizer] is set, unless the node of c is a brokerlab
