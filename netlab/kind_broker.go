@@ -41,9 +41,13 @@ func (brokerKind) command(dir labDir, s *labState, n *topology.Node) (program, e
 	return program{args: args, env: []string{selfstart.Mark(args)}, setupCommands: checkDirs}, nil
 }
 
-// prepare writes the broker's server.properties.
+// prepare writes the broker's server.properties. The lab file's nodes say which brokers form a cluster, so it leaves
+// out a quorum, which the broker would refuse.
 func (brokerKind) prepare(dir labDir, s *labState, n *topology.Node, kernelSocket string) error {
-	return dir.writeServerProperties(s.Lab, n, dir.brokerConfig(s.Lab, n, kernelSocket))
+	config := dir.brokerConfig(s.Lab, n, kernelSocket)
+	delete(config, "controller.quorum.voters")
+	delete(config, "controller.quorum.bootstrap.servers")
+	return dir.writeServerProperties(s.Lab, n, config)
 }
 
 // BrokerProperties returns the server.properties that a node of kind broker would get. It is meant for validation

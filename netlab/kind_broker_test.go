@@ -40,6 +40,16 @@ func prepareFirstNode(t *testing.T, text, kernelSocket string) map[string]string
 	return properties.Map()
 }
 
+func TestABrokerOfALabGetsNoQuorum(t *testing.T) {
+	t.Parallel()
+	for _, key := range []string{"controller.quorum.voters", "controller.quorum.bootstrap.servers"} {
+		got := prepareFirstNode(t, "nodes: {b: {kind: broker, config: {"+key+": '1@a:9093,2@c:9093'}}}", "")
+		if value, isSet := got[key]; isSet {
+			t.Errorf("%s = %s, want none", key, value)
+		}
+	}
+}
+
 func TestBrokerDefaultsToAllFourSecurityProtocols(t *testing.T) {
 	t.Parallel()
 	const scram = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
