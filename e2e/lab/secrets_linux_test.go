@@ -249,11 +249,11 @@ func useVariablesWithPlainNames(s *leakSearch) {
 		"nodes:",
 		"  b: {kind: broker, config: {listener.name.sasl_ssl.plain.sasl.jaas.config: '"+plainModule+`user_db="$j";'}}`,
 		"  x: {kind: exec, cmd: [sh, -c, 'trap exit TERM; sleep 600 & wait', --password, $c], env: {TOKEN: $e}}",
-		"clients: {a: {count: $pods, listener: SASL_PLAINTEXT, user: till, password: $g, mechanism: SCRAM-SHA-512}}",
+		"clients: {sasl: {count: $pods, listener: SASL_PLAINTEXT, user: till, password: $g, mechanism: SCRAM-SHA-512}}",
 		"steps:",
-		"  - {connect: a, until: {connected: 1}}",
+		"  - {connect: sasl, until: {sasl.connected: $pods}}",
 		"  - {password: {till: $s}}",
-		"  - {use-password: {a: $n}, assert: {connected: 2}}")
+		"  - {use-password: {sasl: $n}, assert: {connected: 2}}")
 	const vars = "--var u=73519046 --var g=73519046 --var s=MARKER-s --var n=MARKER-n --var n=MARKER-other --var j=MARKER-j " +
 		"--var e=MARKER-e --var c=MARKER-c --var pods=1"
 	s.run(0, "lab validate %s --format json %s", scenario, vars)

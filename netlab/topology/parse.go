@@ -374,9 +374,10 @@ func (d *decoder) decodeMap(path string, n ast.Node, dest reflect.Value, depth i
 		return
 	}
 	dest.Set(reflect.MakeMap(dest.Type()))
-	hasPasswords := d.purpose == "password" || d.purpose == "use-password" // its keys are users or groups
+	hasConditions := d.purpose == "until" || d.purpose == "assert"
+	keysAreNames := d.isInPassword() || hasConditions // of users or groups, which say nothing about the values
 	for _, e := range entries {
-		if !hasPasswords {
+		if !keysAreNames {
 			d.purpose = e.key
 		}
 		if d.vars.occursIn(e.key) {

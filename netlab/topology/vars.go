@@ -176,14 +176,12 @@ func (d *decoder) substitute(path, text string) string {
 		return text
 	}
 	return referencePattern.ReplaceAllStringFunc(text, func(ref string) string {
-		switch isDeclared := d.vars.isDeclared(ref); {
-		case !isDeclared && d.vars.nearestName(ref) == "":
+		if !d.vars.isDeclared(ref) {
+			d.refuseMisspelling(path, text, ref)
 			return ref
-		case strings.HasPrefix(ref, "$$"):
+		}
+		if strings.HasPrefix(ref, "$$") {
 			return ref[1:]
-		case !isDeclared:
-			d.rejectValue(path, "%s is not declared in vars: did you mean $%s? To keep it as text, write $%[1]s", ref, d.vars.nearestName(ref))
-			return ref
 		}
 		value := d.vars.declared[referredName(ref)].Value
 		d.vars.usedAt[path] = append(d.vars.usedAt[path], referredName(ref))
@@ -195,6 +193,19 @@ func (d *decoder) substitute(path, text string) string {
 		return value
 	})
 }
+
+// refuseMisspelling refuses an undeclared reference in a value if it is close to a declared name. The message does not
+// quote it, because it may be a part of a secret.
+func (d *decoder) refuseMisspelling(path, text, ref string) {
+	isEscaped := strings.HasPrefix(ref, "$$")
+	isPartOfPassword := d.isInPassword() && ref != text
+	if meant := d.vars.nearestName(ref); meant != "" && !isEscaped && !isPartOfPassword {
+		d.rejectValue(path, "has a variable that vars does not declare: did you mean $%s? If it is text, rename %[1]s", meant)
+	}
+}
+
+// isInPassword reports whether the current value is a password, or a mapping of names to passwords.
+func (d *decoder) isInPassword() bool { return d.purpose == "password" || d.purpose == "use-password" }
 
 // warnOfMisspelling adds a warning if an undeclared reference is close to a declared name. Other references are not
 // mentioned, because they may be part of a password.

@@ -26,6 +26,7 @@ func TestAVariableStaysOneValue(t *testing.T) {
 	lab, err := loadWithVars(t, `
 topics: {t: {partitions: $pods}}
 notes: [$v, "${pods}0", $$pods, $pods_all, "${file:/x:y}", $HOME, $$pod]
+users: {u: {password: my$pod}}
 nodes:
   a: {kind: exec, cmd: 'echo "$v"', env: {pods: own}}
   b: {kind: exec, cmd: [env, bash, -o, pipefail, -ec, $v, name, $v]}
@@ -35,7 +36,8 @@ vars: {pods: 3, v: x}
 `, map[string]string{"v": odd, "HOME": "undeclared"})
 	g.Expect(err).NotTo(gomega.HaveOccurred())
 	g.Expect(lab.Topics[0].Partitions).To(gomega.BeEquivalentTo(3))
-	g.Expect(lab.Notes).To(gomega.Equal([]string{odd, "30", "$pods", "$pods_all", "${file:/x:y}", "$HOME", "$pod"}))
+	g.Expect(lab.Notes).To(gomega.Equal([]string{odd, "30", "$pods", "$pods_all", "${file:/x:y}", "$HOME", "$$pod"}))
+	g.Expect(lab.Users).To(gomega.ContainElement(topology.User{Name: "u", Password: "my$pod"}))
 	g.Expect(lab.VarWarnings).To(gomega.ConsistOf(gomega.ContainSubstring("$pod ")))
 	g.Expect(lab.Nodes[0].Cmd).To(gomega.Equal([]string{"sh", "-c", `echo "$v"`}))
 	g.Expect(lab.Nodes[0].Env).To(gomega.Equal(map[string]string{"v": odd, "pods": "own"}))
@@ -52,6 +54,7 @@ func TestAVariableThatWouldNotBeReplacedIsRefused(t *testing.T) {
 		"vars: {n: 1}\nnodes: {a: {kind: kafka, config: {$n: 1}}}":          "only values",
 		"vars: {n: 1}\nnodes: {a: {kind: exec, cmd: [python3, -c, f($n)]}}": "whole argument",
 		"vars: {pods: 1}\ntopics: {t: {partitions: $pod}}":                  "$pods?",
+		"vars: {pods: 1}\nusers: {u: {password: $pod}}":                     "$pods?",
 		"vars: {pods: 1}\nnotes: [app-$pod]":                                "$pods?",
 		"vars: {pods: 1}\nnodes: {a: {kind: exec, cmd: [./load, $pod]}}":    "$pods?",
 		"vars: {n: 1, m: $n}":                                               "cannot use a variable",
