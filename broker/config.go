@@ -198,6 +198,8 @@ type configLoader struct {
 	jaas     *jaas.File       // the JAAS file, or nil
 	ipv4Only bool             // a source gives the JVM java.net.preferIPv4Stack
 	resolved *provider.Result // the result of resolving config providers, or nil
+
+	damaged []*PropertyError // values that lack their backslashes; they are reported only to explain other problems
 }
 
 // load builds a Config from the settings. The Config is valid only if l.problems is empty afterwards. If strict is set,
@@ -377,7 +379,7 @@ func (l *configLoader) joinProblems() error {
 	})
 	var errs []error
 	seenMessages := map[string]bool{}
-	for _, p := range l.problems {
+	for _, p := range slices.Concat(l.damaged, l.problems) {
 		if !seenMessages[p.Error()] {
 			errs = append(errs, p)
 		}

@@ -65,6 +65,9 @@ func (l *configLoader) readEnvironment() error {
 
 func (l *configLoader) addSettings(file *serverconfig.File) {
 	l.warnings = append(l.warnings, file.Warnings...)
+	for _, j := range file.Joined() {
+		l.damaged = append(l.damaged, &PropertyError{Where: j.Where, Key: j.Key, Err: errors.New(j.Why)})
+	}
 	l.ipv4Only = l.ipv4Only || file.IsIPv4Only()
 	for key, s := range file.Settings {
 		l.settings[key] = setting{value: s.Value, location: s.Where, line: s.Line, unknownReason: s.Unknown}

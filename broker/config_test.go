@@ -370,6 +370,19 @@ func TestStrayLineOfASecretIsNotShownInWarnings(t *testing.T) {
 	}
 }
 
+func TestAKeyThatLacksItsBackslashesIsTheFirstProblem(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "server.properties")
+	text := "listeners=SSL://:9093\nssl.keystore.type=PEM\nssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIIE\n"
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err := broker.LoadConfig(path, nil, false)
+	if first, ok := errors.AsType[*broker.PropertyError](err); !ok || first.Where != "server.properties:4" {
+		t.Errorf("LoadConfig = %v, want line 4 first", err)
+	}
+}
+
 func TestAnEmptyFileLoadsWithAWarning(t *testing.T) {
 	t.Parallel()
 	c, err := broker.LoadConfig(os.DevNull, []string{"node.id=7"}, false)
