@@ -62,6 +62,10 @@ const (
 	// ClientBytes is the memory budget of one client, in this process and in the kernel, including the server's socket.
 	// An idle TLS client needs about 6 KB and a pair of sockets about 8 KB. The rest is room for bursts.
 	ClientBytes = 24 << 10
+	// HandshakeBytes is what a connection takes in addition until it is set up.
+	HandshakeBytes = 64 << 10
+	// ProcessBytes is the memory of a brokerlab process, such as a worker, without connections.
+	ProcessBytes = 24 << 20
 )
 
 // checkResources checks that there are enough file descriptors, memory and ports for the plan. It returns all

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 // These are the parts of a run's peak memory. Their sum is above the peaks that were measured with mutual TLS.
@@ -14,11 +15,8 @@ const (
 	// seconds of garbage, so the CPUs bound its total.
 	garbageBytes       = 11 << 10
 	garbageBytesPerCPU = 512 << 20
-	// handshakeBytes is what a connection takes in addition until it is set up.
-	handshakeBytes = 64 << 10
 	// recordCopies is how often a record is in memory while it is sent: as its value, and in the request.
 	recordCopies = 2
-	processBytes = 24 << 20 // of a node or a worker without connections
 	subnetBytes  = 512 << 10
 	runnerBytes  = 128 << 20 // with the lab's owner and the eBPF maps
 )
@@ -40,6 +38,6 @@ func (s *Scenario) checkMemory(limits machine.Limits) error {
 func (s *Scenario) memoryFor(d *demand, cpus float64) int64 {
 	connections := int64(d.total)
 	garbage := min(connections*garbageBytes, int64(cpus*garbageBytesPerCPU))
-	lab := int64(len(s.lab.Nodes)+s.workers)*processBytes + int64(len(s.lab.Subnets))*subnetBytes + runnerBytes
-	return connections*connectionBytes + garbage + int64(d.handshakes)*handshakeBytes + d.records*recordCopies + lab
+	lab := int64(len(s.lab.Nodes)+s.workers)*fleet.ProcessBytes + int64(len(s.lab.Subnets))*subnetBytes + runnerBytes
+	return connections*connectionBytes + garbage + int64(d.handshakes)*fleet.HandshakeBytes + d.records*recordCopies + lab
 }

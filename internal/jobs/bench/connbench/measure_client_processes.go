@@ -17,10 +17,8 @@ import (
 const (
 	maxProcesses = 256
 
-	processBytes   = 24 << 20 // of a client process without connections
-	processThreads = 8
-	processFiles   = 4        // that this process opens for each: its pipes and its process
-	handshakeBytes = 64 << 10 // what a connection takes in addition until it is set up
+	processThreads = 8 // of a client process
+	processFiles   = 4 // that this process opens for each: its pipes and its process
 )
 
 // connectionsPerProcess returns how many connections a client process holds under a file descriptor limit.
@@ -65,7 +63,7 @@ func shortageFor(limits machine.Limits, connections, parallel int) *machine.Shor
 	processes := int64(processesFor(connections, connectionsPerProcess(limits.Descriptors)))
 	mostProcesses := min(maxProcesses, limits.Descriptors/processFiles)
 	handshakes := int64(min(parallel, connections))
-	memory := int64(connections)*fleet.ClientBytes + handshakes*handshakeBytes + processes*processBytes
+	memory := int64(connections)*fleet.ClientBytes + handshakes*fleet.HandshakeBytes + processes*fleet.ProcessBytes
 	switch {
 	case processes > mostProcesses:
 		return lacks(machine.Descriptors, "more than %d client processes, with %d file descriptors in each (ulimit -Hn)",

@@ -98,7 +98,7 @@ func (v *verifier) runPhases(ctx context.Context) error {
 		return err
 	}
 	if err := checkCapacity(v.machine, v.verification.Clients, v.size.Proposal); err != nil {
-		return err
+		return fmt.Errorf("the test opens more connections than it proposes, and %w: use a larger machine, or size a smaller broker", err)
 	}
 	if v.records != nil {
 		if err := v.records.check(v.machine); err != nil {
