@@ -275,3 +275,24 @@ func TestClientsDiffSeparatesJavaClientKindsAndNoClientIsNoAnswer(t *testing.T) 
 		t.Errorf("clients list without clients = %+v, want status 0", got)
 	}
 }
+
+func TestDiffDoesNotPassIfTheBrokerDroppedAConfigurationThatMayBeInUse(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		dropped, connections int32
+		otherAcks            string
+		want                 int
+	}{{0, 4, "all", 0}, {3, 1, "all", 0}, {3, 4, "all", 2}, {3, 4, "1", 1}} {
+		client := pushingClient(1, "orders", pushedConfiguration("acks=all"))
+		client.More, client.Connections = c.dropped, c.connections
+		other := pushingClient(2, "orders", pushedConfiguration("acks="+c.otherAcks))
+		cluster := admintest.Start(t, brokerWithAPI(1, protocol.DefaultDescribeClientConfigsKey, func(kmsg.Request) kmsg.Response {
+			resp := protocol.NewPtrDescribeClientConfigsResponse()
+			resp.Clients = append(resp.Clients, client, other)
+			return resp
+		}))
+		if got := run(t, "brokerlab", "clients", "diff", "--bootstrap-server", cluster.Addr(0)); got.code != c.want {
+			t.Errorf("%+v: clients diff = %+v", c, got)
+		}
+	}
+}

@@ -49,7 +49,8 @@ group.instance.id and transactional.id, which must differ.
 Instances of an application are clients with the same software and the same principal. --by uses the client ID, group.id
 or the software alone instead. Java's producers, consumers and Streams are compared separately.
 
-Needs DESCRIBE on the cluster. Exit status: 0 if nothing differs, 2 if no application has two instances, otherwise 1.`,
+Needs DESCRIBE on the cluster. Exit status: 0 if nothing differs, 2 if no application has two instances or the broker
+has dropped configurations that may be in use, otherwise 1.`,
 		Example: `  brokerlab clients diff --bootstrap-server localhost:9092
   brokerlab clients diff --bootstrap-server localhost:9092 --by group --principal User:orders`,
 		Args: cobra.NoArgs,
@@ -88,7 +89,7 @@ func (o *clientsDiffOptions) print(env cli.Env, clients []observe.Pusher, queryE
 		}
 		return cli.NotRun(fmt.Errorf("nothing was compared: with --by %s, no application has two instances. %s", o.by, remedy))
 	}
-	return nil
+	return requireCurrentConfigurations(clients)
 }
 
 // printDifferences prints one table per application. The differences of an application must be adjacent in diffs.

@@ -94,11 +94,21 @@ func (o *clientsLintOptions) print(env cli.Env, clients []observe.Pusher, queryE
 	if err == nil && queryErr == nil && len(findings) > 0 {
 		return cli.Failed(nil)
 	}
-	if i := slices.IndexFunc(clients, func(c observe.Pusher) bool { return c.MayLackCurrent() }); err == nil && queryErr == nil && i >= 0 {
-		return cli.NotRun(fmt.Errorf("not all configurations were checked: the broker has dropped %d of %s. "+
-			"Give each client its own client.id", clients[i].More, clientTitle(&clients[i])))
+	if err != nil || queryErr != nil {
+		return err
 	}
-	return err
+	return requireCurrentConfigurations(clients)
+}
+
+// requireCurrentConfigurations returns an error with exit status 2 if a broker has dropped configurations that may be
+// in use.
+func requireCurrentConfigurations(clients []observe.Pusher) error {
+	i := slices.IndexFunc(clients, func(c observe.Pusher) bool { return c.MayLackCurrent() })
+	if i < 0 {
+		return nil
+	}
+	return cli.NotRun(fmt.Errorf("not all configurations were checked: the broker has dropped %d of %s. "+
+		"Give each client its own client.id", clients[i].More, clientTitle(&clients[i])))
 }
 
 func printAdvice(env cli.Env, findings []jsonAdvice) error {
