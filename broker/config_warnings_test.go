@@ -55,3 +55,13 @@ func TestAStandaloneBrokerReportsTheOneReplicaThatATopicGets(t *testing.T) {
 		t.Error("CreateTopic with three replicas = nil, want an error")
 	}
 }
+
+func TestClientKeysOfAnEngineWithoutItsServersLeaveTheBrokerStandalone(t *testing.T) {
+	t.Parallel()
+	cfg := configFromProperties(t, "engine.security.protocol=SSL")
+	wantWarning(t, cfg, "engine.bootstrap.servers")
+	adm := kadm.NewClient(client(t, start(t, cfg).Addr("PLAINTEXT")))
+	if _, err := adm.CreateTopic(testContext(t), 1, 1, nil, "own"); err != nil {
+		t.Errorf("CreateTopic = %v, want a topic in the broker's own engine", err)
+	}
+}

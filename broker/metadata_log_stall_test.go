@@ -3,9 +3,11 @@ package broker_test
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // Metadata changes block while the metadata log is unresponsive. Other requests must not be delayed by them.
@@ -48,5 +50,23 @@ func TestChangesBlockedOnMetadataLogDoNotDelayOtherRequests(t *testing.T) {
 		if resp := fetchMetadata(r); len(resp.Brokers) != 1 {
 			t.Fatalf("Metadata = %+v", resp)
 		}
+	}
+}
+
+func TestAChangeThatNeverReachesTheMetadataLogTimesOutAndIsNotApplied(t *testing.T) {
+	testenv.Long(t, "it waits for a timeout")
+	t.Parallel()
+	bootstrap, _, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0"})
+	metadata, _, stopLog := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0"})
+	b, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, metadata, "max.connections=50"))
+	r := dial(t, b.Addr("INTERNAL"))
+	roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
+	stopLog()
+	code, message := alterBrokerConfigs(r, "1", map[string]*string{"max.connections": new("100")})
+	if code != kerr.RequestTimedOut.Code {
+		t.Errorf("the change = error %d %q, want REQUEST_TIMED_OUT", code, message)
+	}
+	if got := orNil(describeBrokerConfigs(r, "1")["max.connections"].Value); got != orNil(new("50")) {
+		t.Errorf("max.connections = %s, want 50", got)
 	}
 }

@@ -211,5 +211,8 @@ func TestOnlyADirectoryWithBrokerlabsDataGetsAWarning(t *testing.T) {
 		if got := lab.Nodes[0].ConfigSource.Warnings; len(got) != want {
 			t.Errorf("warnings for %s = %q, want %d", dir, got, want)
 		}
+		if got := netlab.BrokerProperties(lab, &lab.Nodes[0])["log.dirs"]; got != "x/nodes/b/data" {
+			t.Errorf("log.dirs for %s = %q, want the lab's own directory", dir, got)
+		}
 	}
 }

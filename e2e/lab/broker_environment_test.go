@@ -33,6 +33,9 @@ func TestTheBrokerReadsKafkaVariablesOrNamesThemAsUnused(t *testing.T) {
 	kit.Eventually(t, "the broker names the unused variables", func() bool {
 		return strings.Contains(without.Log.String(), "--from-env: KAFKA_LISTENERS, KAFKA_NODE_ID\"")
 	})
+	kit.Eventually(t, "the broker listens where its config says, not its variable", func() bool {
+		return harness.Brokerlab(t, "limits", "show", "--bootstrap-server", other).Code == 0
+	})
 
 	got := harness.BrokerlabWith(t, []string{"KAFKA_NODE_ID=seven"}, "broker", "--from-env")
 	if got.Code != 2 || !strings.Contains(got.Stderr, "KAFKA_NODE_ID") {

@@ -265,3 +265,16 @@ func TestKernelMemoryThatWasNotMeasuredDoesNotRaiseTheProposal(t *testing.T) {
 		g.Expect(unmeasured.Connections).To(Equal(measured.Connections))
 	}
 }
+
+func TestARecordSizeChangesNeitherTheLimitNorTheLoadOfABrokerThatIsSizedWithoutRecords(t *testing.T) {
+	g := NewWithT(t)
+	plain, err := Judge(native(256 * mib))
+	g.Expect(err).NotTo(HaveOccurred())
+	e := native(256 * mib)
+	e.RecordSize = mib
+	got, err := Judge(e)
+	g.Expect(err).NotTo(HaveOccurred())
+	g.Expect(got.Connections).To(Equal(plain.Connections))
+	g.Expect(got.Load).To(And(Equal(plain.Load), ContainSubstring("no records")))
+	g.Expect(got.Warnings).To(HaveLen(len(plain.Warnings) + 1))
+}
