@@ -79,7 +79,7 @@ func planIncrementalAlterConfigs(e *Engine, req *kmsg.IncrementalAlterConfigsReq
 			e.settings.invalidate(result.ResourceName)
 			result.ErrorMessage = missingTopicMessage(result.ErrorCode, result.ResourceName, result.ErrorMessage)
 		}
-		if err := e.groupConfigs.alter(req, r); err != nil {
+		if err := e.stopIfWriteFailed(e.groupConfigs.alter(req, r)); err != nil {
 			return nil, fmt.Errorf("save group configs: %w", err)
 		}
 		return r, nil

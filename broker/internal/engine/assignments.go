@@ -75,7 +75,7 @@ func (e *Engine) saveAssignments(chosen replicaListsByTopic) error {
 			updated[key] = lists
 		}
 	}
-	if err := datadir.WriteJSON(assignments.path, updated); err != nil {
+	if err := e.stopIfWriteFailed(datadir.WriteJSON(assignments.path, updated)); err != nil {
 		return fmt.Errorf("save replica assignments: %w", err)
 	}
 	assignments.topics = updated
@@ -92,8 +92,7 @@ func (e *Engine) replicationFactor(topic string, partition int32) int {
 	if replicas := e.chosenReplicas(id, partition); replicas != nil {
 		return len(replicas)
 	}
-	backend, _ := e.backend.(*kfakeBackend)
-	if info := backend.cluster.TopicInfo(topic); info != nil {
+	if info, err := e.topicInfo(topic); err == nil && info != nil {
 		return min(info.NumReplicas, len(e.nodes))
 	}
 	return 1

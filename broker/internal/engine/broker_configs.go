@@ -135,7 +135,7 @@ func (e *Engine) applyConfigs(ctx context.Context, levels dynamicconfig.Levels) 
 	if err := CheckBrokerConfigs(FilterSupportedConfigs(levels.Merged())); err != nil {
 		return err
 	}
-	if err := datadir.WriteJSON(e.configs.path, levels.ClusterWide); err != nil {
+	if err := e.stopIfWriteFailed(datadir.WriteJSON(e.configs.path, levels.ClusterWide)); err != nil {
 		return fmt.Errorf("save cluster-wide configs: %w", err)
 	}
 	req := newAlterBrokerConfigsRequest(kfakeConfigs(levels))

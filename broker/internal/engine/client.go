@@ -39,7 +39,7 @@ func (c *Client) SetClientID(id string) { c.caller.ClientID = id }
 // If the request fails, done gets one of these errors:
 //   - [*RefusedError] if the engine rejected the whole request.
 //   - [*AcksError] if a Produce with acks=0 failed.
-//   - [link.ErrClosed] after Close.
+//   - [link.ErrClosed] after Close, and after a write to the data directory has failed.
 //   - [link.ErrUnavailable] if the upstream cluster could not be reached or did not respond in time.
 //   - Any other error if the request was abandoned.
 //
@@ -84,16 +84,12 @@ func (c *Client) start(req kmsg.Request, relay link.Relay, done func(kmsg.Respon
 		go done(e.checkAcksZero(req, plan.response))
 		return
 	}
-	writeFailures := e.backend.WriteFailures()
 	if plan.toController && e.separateController {
 		openController := func() (link.Conn, error) { return e.backend.Open(true) }
 		sendOnNewConn(openController, c.caller, plan.req, func(resp kmsg.Response, err error) {
 			defer c.recoverPanic(req, plan.req, originalDone)
 			if err == nil {
 				resp, err = plan.rewriteResponse(resp)
-			}
-			if err == nil {
-				err = e.checkPersisted(req, writeFailures)
 			}
 			done(resp, err)
 		})
@@ -115,15 +111,7 @@ func (c *Client) start(req kmsg.Request, relay link.Relay, done func(kmsg.Respon
 	}
 	done = c.journalGroups(req, done)
 	plan.relay = relay
-	c.forward(conn, req, plan, originalDone, func(resp kmsg.Response, err error) {
-		if err == nil {
-			err = e.checkPersisted(req, writeFailures)
-		}
-		if err != nil {
-			resp = nil
-		}
-		done(resp, err)
-	})
+	c.forward(conn, req, plan, originalDone, done)
 }
 
 // recoverPanic is deferred wherever the engine works on req. After a panic it passes an error to done and closes c. The
@@ -168,16 +156,6 @@ func (c *Client) SendPipelined(req *kmsg.ProduceRequest, done func(kmsg.Response
 		c.pool.finishRequest(c, false, len(c.shareSessions)) // nothing was sent, so the connection has not failed
 	}
 	return sent
-}
-
-// checkPersisted returns KAFKA_STORAGE_ERROR if req stores data and a disk write has failed since failuresBefore was
-// read. Otherwise the client could get an acknowledgement for data that a kill would lose. The failed write may belong
-// to another request, which makes no difference on a full disk.
-func (e *Engine) checkPersisted(req kmsg.Request, failuresBefore uint64) error {
-	if e.rules[req.Key()].persistent && e.backend.WriteFailures() != failuresBefore {
-		return refuse(req, kerr.KafkaStorageError, "the write to disk failed")
-	}
-	return nil
 }
 
 // forward sends the requests of a plan one after the other on conn, which the client holds until the last response. On

@@ -46,7 +46,8 @@ type Options struct {
 	Dynamic DynamicConfigs
 	// Log receives the engine's log messages. If it is nil, they are discarded.
 	Log *slog.Logger
-	// Panics handles panics in the engine. If it is nil, a panic ends the process.
+	// Panics handles panics in the engine. If it is nil, a panic ends the process. A failed write to Dir stops the
+	// engine, and is fatal to Panics too.
 	Panics *panics.Handler
 	// Remote selects an upstream cluster as the backend, and nil selects the embedded kfake. With Remote, the only
 	// other options that take effect are NodeID, Log and Panics.
@@ -260,8 +261,9 @@ func (e *Engine) Close() error {
 			pool.close()
 		}
 		e.closeErr = e.backend.Close()
-		// After a fatal panic the directory is not marked as clean, so that the next start repairs it as after a kill.
-		if e.closeErr == nil && e.opened && e.panics.Err() == nil {
+		// Without the mark of a clean stop, the next start repairs the directory as after a kill.
+		hasFailed := e.panics.Err() != nil || e.writeFailure() != nil
+		if e.closeErr == nil && e.opened && !hasFailed {
 			e.closeErr = e.dir.MarkClean()
 		}
 		e.closeErr = errors.Join(e.closeErr, e.dir.Release())

@@ -17,6 +17,7 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
@@ -174,8 +175,17 @@ func (e *Engine) coordinatorOpener(id string) func() (link.Conn, error) {
 		return func() (link.Conn, error) { return e.backend.Open(toController) }
 	}
 	backend, _ := e.backend.(*kfakeBackend)
-	pool := e.nodePools[backend.cluster.CoordinatorFor(id)]
-	return func() (link.Conn, error) { return pool.open(toController) }
+	return func() (link.Conn, error) {
+		var coordinator int32
+		err := backend.call(func(c *kfake.Cluster) error {
+			coordinator = c.CoordinatorFor(id)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		return e.nodePools[coordinator].open(toController)
+	}
 }
 
 // Addr returns the bootstrap address.
@@ -388,8 +398,10 @@ func (h *Host) handleRequest(client *Client, frame, out []byte, disconnected <-c
 		if produce, ok := req.(*kmsg.ProduceRequest); ok && produce.Acks == 0 {
 			return nil, nil
 		}
-		h.engine.placeNewLeaders(outcome.resp)
-		h.removeOtherNodesPartitions(client.node, outcome.resp)
+		err := errors.Join(h.engine.placeNewLeaders(outcome.resp), h.removeOtherNodesPartitions(client.node, outcome.resp))
+		if err != nil {
+			return nil, err
+		}
 		outcome.resp.SetVersion(header.Version)
 		return wire.AppendResponse(out, header.CorrelationID, outcome.resp.IsFlexible(), outcome.resp)
 	case <-disconnected:
@@ -399,21 +411,26 @@ func (h *Host) handleRequest(client *Client, frame, out []byte, disconnected <-c
 
 // removeOtherNodesPartitions keeps only the partitions that the given node leads in a DescribeLogDirs response, because
 // each kfake node lists all partitions. Topics without such a partition are removed. Other responses are not changed.
-func (h *Host) removeOtherNodesPartitions(node int32, resp kmsg.Response) {
+func (h *Host) removeOtherNodesPartitions(node int32, resp kmsg.Response) error {
+	r, ok := resp.(*kmsg.DescribeLogDirsResponse)
+	if !ok {
+		return nil
+	}
 	backend, _ := h.engine.backend.(*kfakeBackend)
-	if r, ok := resp.(*kmsg.DescribeLogDirsResponse); ok {
+	return backend.call(func(c *kfake.Cluster) error {
 		for i := range r.Dirs {
 			for j := range r.Dirs[i].Topics {
 				t := &r.Dirs[i].Topics[j]
 				t.Partitions = slices.DeleteFunc(t.Partitions, func(p kmsg.DescribeLogDirsResponseDirTopicPartition) bool {
-					return backend.cluster.LeaderFor(t.Topic, p.Partition) != node
+					return c.LeaderFor(t.Topic, p.Partition) != node
 				})
 			}
 			r.Dirs[i].Topics = slices.DeleteFunc(r.Dirs[i].Topics, func(t kmsg.DescribeLogDirsResponseDirTopic) bool {
 				return len(t.Partitions) == 0
 			})
 		}
-	}
+		return nil
+	})
 }
 
 // apiVersions builds the ApiVersions response, with the features that identify a brokerlab engine.

@@ -1,12 +1,10 @@
 package engine
 
 import (
-	"errors"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
 // journalTransaction records EndTxn and TxnOffsetCommit requests in the transaction journal, so that after a kill each
@@ -24,9 +22,8 @@ func (e *Engine) journalTransaction(
 	case *kmsg.EndTxnRequest:
 		producer := datadir.Producer{TransactionalID: req.TransactionalID, ID: req.ProducerID, Epoch: req.ProducerEpoch}
 		if req.Commit {
-			if err := e.journal.BeginCommit(producer); err != nil {
-				const ended = false // the transaction stays open, and only the decision to commit is dropped
-				return done, errors.Join(journalError(req), e.journal.Finish(producer, ended))
+			if err := e.stopIfWriteFailed(e.journal.BeginCommit(producer)); err != nil {
+				return done, err
 			}
 		}
 		record = func(resp kmsg.Response) error {
@@ -48,16 +45,12 @@ func (e *Engine) journalTransaction(
 		return done, nil
 	}
 	return func(resp kmsg.Response, err error) {
-		if record(resp) != nil {
-			resp, err = nil, journalError(req)
+		// After a failed write the journal must stay as it is: the next start completes a commit from it.
+		if e.writeFailure() != nil || e.stopIfWriteFailed(record(resp)) != nil {
+			resp, err = nil, link.ErrClosed
 		}
 		done(resp, err)
 	}, nil
-}
-
-// journalError returns the KAFKA_STORAGE_ERROR with which req fails if the transaction journal cannot be written.
-func journalError(req kmsg.Request) error {
-	return refuse(req, kerr.KafkaStorageError, "the transaction journal could not be written")
 }
 
 // acceptedOffsets returns the offsets of req that resp reports as accepted. resp may be nil, and its order may differ

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
@@ -29,7 +28,7 @@ func (c *Client) journalGroups(req kmsg.Request, done func(kmsg.Response, error)
 			err = e.saveShareStarts(shareGroup)
 		}
 		if err != nil {
-			done(nil, refuse(req, kerr.KafkaStorageError, "the state of the group could not be saved"))
+			done(nil, err)
 			return
 		}
 		done(resp, nil)
@@ -90,30 +89,29 @@ func (e *Engine) saveDeletedGroups(resp *kmsg.DeleteGroupsResponse) error {
 	if len(groups) == 0 {
 		return nil
 	}
-	return e.dir.DeletedGroups.Add(groups)
+	return e.stopIfWriteFailed(e.dir.DeletedGroups.Add(groups))
 }
 
 // saveShareStarts saves the start offsets that a share group has now.
 func (e *Engine) saveShareStarts(group string) error {
-	return e.dir.ShareStarts.Update(group, func() ([]datadir.ShareStart, error) { return e.readShareStarts(group) })
+	var readErr error
+	err := e.dir.ShareStarts.Update(group, func() (starts []datadir.ShareStart, _ error) {
+		starts, readErr = e.readShareStarts(group)
+		return starts, readErr
+	})
+	if readErr != nil {
+		return readErr
+	}
+	return e.stopIfWriteFailed(err)
 }
 
 // readShareStarts requests the start offsets of a share group from kfake.
 //
 //nolint:contextcheck,nolintlint // it silences the callers: what kfake has applied must be saved, even if the client has gone
 func (e *Engine) readShareStarts(group string) ([]datadir.ShareStart, error) {
-	var open func() (link.Conn, error)
-	backend, _ := e.backend.(*kfakeBackend)
-	err := backend.call(func(*kfake.Cluster) error {
-		open = e.coordinatorOpener(group)
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}
-	resp, err := requestOnNewConn(context.Background(), open, req)
+	resp, err := requestOnNewConn(context.Background(), e.coordinatorOpener(group), req)
 	if err != nil {
 		return nil, err
 	}

@@ -1,18 +1,21 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
-	"strings"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/broker/internal/panics"
 )
 
 // kfakeBackend is the [link.Backend] for franz-go's kfake, which runs in this process and is reached through [memConn].
@@ -29,7 +32,12 @@ type kfakeBackend struct {
 	// nodeListeners belong to the nodes after node 0, which on a [Host] are the nodes 1, 2 …
 	nodeListeners []*memListener
 
-	log *kfakeLogger
+	dir    string // the data directory, for messages
+	log    *slog.Logger
+	panics *panics.Handler
+	// lastError is the last error that kfake has logged. It reports a failure to save its state in no other way.
+	lastError atomic.Pointer[string]
+	halted    chan struct{} // closed by [kfakeBackend.halt]
 
 	frames sync.Pool
 
@@ -41,11 +49,14 @@ type kfakeBackend struct {
 	conns       map[*memConn]struct{}
 	connsClosed sync.WaitGroup // counts the open connections, so that Close can wait for them
 	closed      bool
+	failure     error // the first failed write
 }
 
 // startKfake starts kfake with in-memory listeners, and gives its nodes the IDs that o needs.
 func startKfake(o Options) (*kfakeBackend, error) {
-	backend := &kfakeBackend{conns: map[*memConn]struct{}{}, log: &kfakeLogger{log: o.Log}}
+	backend := &kfakeBackend{
+		conns: map[*memConn]struct{}{}, dir: o.Dir, log: o.Log, panics: o.Panics, halted: make(chan struct{}),
+	}
 	backend.frames.New = func() any { return new([]byte) }
 
 	var listeners []*memListener
@@ -67,7 +78,7 @@ func startKfake(o Options) (*kfakeBackend, error) {
 			listeners = append(listeners, l)
 			return l, nil
 		}),
-		kfake.WithLogger(backend.log),
+		kfake.WithLogger(backend),
 	}
 	if o.Dir != "" {
 		opts = append(opts, kfake.DataDir(o.Dir))
@@ -76,20 +87,27 @@ func startKfake(o Options) (*kfakeBackend, error) {
 		opts = append(opts, kfake.SyncWrites())
 	}
 	opts = append(opts, kfake.BrokerConfigs(kfakeConfigs(o.levels())))
-	cluster, err := kfake.NewCluster(opts...)
+	err := backend.unlessHalted(func() (err error) {
+		backend.cluster, err = kfake.NewCluster(opts...) // it writes the markers of transactions that have expired
+		return err
+	})
 	if err != nil {
+		for _, l := range listeners {
+			l.forceClose()
+		}
 		return nil, fmt.Errorf("start the engine: %w", err)
 	}
-	backend.cluster = cluster
 	backend.controllerListener = listeners[len(listeners)-1]
 	// Replace node 0 with the broker's node. The nodes of a Host exist already, so there node 0 is only removed.
 	if o.NodeID != 0 {
-		if len(o.nodeAddrs) == 0 {
-			_, _, err = cluster.AddNode(o.NodeID, 0)
-		}
-		if err == nil {
-			err = cluster.RemoveNode(0)
-		}
+		err = backend.call(func(cluster *kfake.Cluster) error {
+			if len(o.nodeAddrs) == 0 {
+				if _, _, addErr := cluster.AddNode(o.NodeID, 0); addErr != nil {
+					return addErr
+				}
+			}
+			return cluster.RemoveNode(0)
+		})
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("add engine node %d: %w", o.NodeID, err), backend.Close())
 		}
@@ -108,14 +126,15 @@ func (b *kfakeBackend) Open(toController bool) (link.Conn, error) {
 }
 
 // call runs f, which may call kfake's methods, and keeps the backend from closing meanwhile. If the backend is closed
-// already, it returns [link.ErrClosed] without running f.
+// already, it returns [link.ErrClosed] without running f. Every call of kfake goes through it, because a halted kfake
+// would never return.
 func (b *kfakeBackend) call(f func(*kfake.Cluster) error) error {
 	b.callMu.RLock()
 	defer b.callMu.RUnlock()
 	if b.closed {
 		return link.ErrClosed
 	}
-	return f(b.cluster)
+	return b.unlessHalted(func() error { return f(b.cluster) })
 }
 
 // openTo opens a connection to the node behind a listener.
@@ -123,7 +142,7 @@ func (b *kfakeBackend) openTo(listener *memListener) (link.Conn, error) {
 	var conn *memConn
 	conn = newMemConn(&b.frames, func() { b.removeConn(conn) })
 	b.mu.Lock()
-	if b.closed {
+	if b.closed || b.failure != nil {
 		b.mu.Unlock()
 		return nil, link.ErrClosed
 	}
@@ -137,7 +156,12 @@ func (b *kfakeBackend) openTo(listener *memListener) (link.Conn, error) {
 	return conn, nil
 }
 
-func (b *kfakeBackend) WriteFailures() uint64 { return b.log.writeFailures.Load() }
+// openConns returns the connections that are open now.
+func (b *kfakeBackend) openConns() []*memConn {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Collect(maps.Keys(b.conns))
+}
 
 // removeConn forgets a connection that has been closed, so that Close no longer waits for it.
 func (b *kfakeBackend) removeConn(conn *memConn) {
@@ -147,17 +171,28 @@ func (b *kfakeBackend) removeConn(conn *memConn) {
 	b.connsClosed.Done()
 }
 
-// Close stops kfake, which saves its state, and closes all connections. It fails if kfake logged an error while it
-// stopped.
+// Close closes all connections and stops kfake, which saves its state unless it is halted. It fails if a write fails
+// meanwhile.
 func (b *kfakeBackend) Close() error {
 	b.callMu.Lock()
 	b.mu.Lock()
 	b.closed = true
+	hadFailed := b.failure != nil
 	b.mu.Unlock()
 	b.callMu.Unlock()
-	b.log.lastError.Store(nil)
-	b.cluster.Close() // saves the state, then closes its ends of the connections
-	saveErr := b.log.lastError.Load()
+	// The writes in flight end first. While kfake closes, it acknowledges requests without writing to its state logs.
+	for _, conn := range b.openConns() {
+		conn.Disconnect()
+	}
+	b.connsClosed.Wait()
+	b.lastError.Store(nil)
+	err := b.unlessHalted(func() error {
+		b.cluster.Close()
+		if text := b.lastError.Load(); text != nil {
+			return errors.New(*text)
+		}
+		return nil
+	})
 	b.controllerListener.forceClose()
 	if b.dataListener != nil {
 		b.dataListener.forceClose()
@@ -165,50 +200,29 @@ func (b *kfakeBackend) Close() error {
 	for _, listener := range b.nodeListeners {
 		listener.forceClose()
 	}
-	b.mu.Lock()
-	conns := make([]*memConn, 0, len(b.conns))
-	for conn := range b.conns {
-		conns = append(conns, conn)
-	}
-	b.mu.Unlock()
-	for _, conn := range conns {
-		conn.closeWithError(link.ErrClosed)
-	}
-	b.connsClosed.Wait()
-	if saveErr != nil {
-		return fmt.Errorf("save the engine's state: %s", *saveErr)
+	if err = cmp.Or(b.writeFailure(), err); err != nil && !hadFailed {
+		return fmt.Errorf("save the engine's state: %w", err)
 	}
 	return nil
 }
 
-// kfakeLogger forwards kfake's log messages to slog. It also keeps the last error and counts failed writes, because
-// kfake reports both only in its log.
-type kfakeLogger struct {
-	log           *slog.Logger
-	lastError     atomic.Pointer[string]
-	writeFailures atomic.Uint64
-}
-
-// Logf logs one of kfake's messages. It also keeps an error's text, and counts a warning about a failed write.
-func (l *kfakeLogger) Logf(level kfake.LogLevel, format string, args ...any) {
-	var slogLevel slog.Level
+// Logf forwards one of kfake's log messages to slog, and keeps the text of an error. It halts kfake if the message
+// reports a failed write.
+func (b *kfakeBackend) Logf(level kfake.LogLevel, format string, args ...any) {
+	slogLevel := slog.LevelDebug // kfake logs every unusual request at the info level, which is too noisy
 	switch level {
 	case kfake.LogLevelError:
 		slogLevel = slog.LevelError
-		text := fmt.Sprintf(format, args...)
-		l.lastError.Store(&text)
+		b.lastError.Store(new(fmt.Sprintf(format, args...)))
 	case kfake.LogLevelWarn:
 		slogLevel = slog.LevelWarn
-		// Count a failed write that kfake only logs, and after which it still acknowledges the request. A failed write
-		// of a record batch is not counted, because kfake returns an error for it.
-		if strings.HasPrefix(format, "persist ") && !strings.HasPrefix(format, "persist batch") {
-			l.writeFailures.Add(1)
+		if text := fmt.Sprintf(format, args...); reportsFailedWrite(text) {
+			b.halt(errors.New(text))
 		}
-	default: // kfake logs every unusual request at the info level, which is too noisy for the broker's log
-		slogLevel = slog.LevelDebug
+	default:
 	}
 	ctx := context.Background()
-	if l.log.Enabled(ctx, slogLevel) {
-		l.log.LogAttrs(ctx, slogLevel, "engine storage", slog.String("text", fmt.Sprintf(format, args...)))
+	if b.log.Enabled(ctx, slogLevel) {
+		b.log.LogAttrs(ctx, slogLevel, "engine storage", slog.String("text", fmt.Sprintf(format, args...)))
 	}
 }

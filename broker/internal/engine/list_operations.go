@@ -47,15 +47,25 @@ func changesTopicList(change kmsg.IncrementalAlterConfigsRequestResourceConfig) 
 
 // topicOverrides returns the configs that are set on the topic itself.
 func (e *Engine) topicOverrides(topic string) (overrides map[string]*string, exists bool, err error) {
+	info, err := e.topicInfo(topic)
+	if info == nil {
+		return nil, false, err
+	}
+	return info.Configs, true, nil
+}
+
+// topicInfo returns kfake's state of a topic, or nil if there is no such topic.
+func (e *Engine) topicInfo(topic string) (*kfake.TopicInfo, error) {
+	var info *kfake.TopicInfo
 	backend, _ := e.backend.(*kfakeBackend)
-	err = backend.call(func(cluster *kfake.Cluster) error {
-		if info := cluster.TopicInfo(topic); info != nil {
-			overrides = info.Configs
-			exists = true
-		}
+	err := backend.call(func(cluster *kfake.Cluster) error {
+		info = cluster.TopicInfo(topic)
 		return nil
 	})
-	return overrides, exists, err
+	if err != nil {
+		return nil, err
+	}
+	return info, nil
 }
 
 // resolveListOperations returns a copy of changes in which each APPEND or SUBTRACT on a list is a SET of the result.

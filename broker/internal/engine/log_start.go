@@ -18,7 +18,7 @@ func (e *Engine) raiseLogStarts(starts []datadir.Start) error {
 		_, ok := e.topics.name(topic)
 		return ok
 	}
-	if err := e.logStarts.Raise(starts, exists); err != nil {
+	if err := e.stopIfWriteFailed(e.logStarts.Raise(starts, exists)); err != nil {
 		return fmt.Errorf("save the log start offsets: %w", err)
 	}
 	return e.applyLogStarts(starts)
@@ -90,7 +90,7 @@ func (e *Engine) planLogStarts(req *kmsg.DeleteRecordsRequest, settings map[stri
 			out.Topics = append(out.Topics, topic)
 		}
 		if err := e.raiseLogStarts(starts); err != nil {
-			return nil, refuse(req, kerr.KafkaStorageError, "the log start offsets could not be saved")
+			return nil, err
 		}
 		return out, nil
 	}}, nil

@@ -1,9 +1,11 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
@@ -25,46 +27,53 @@ func (e *Engine) placeAllLeaders(dir string) error {
 		}
 	}
 	backend, _ := e.backend.(*kfakeBackend)
-	for _, topic := range e.topics.allNames() {
-		id, _ := e.topics.id(topic)
-		for partition := range int32(e.topics.partitionCount(topic)) {
-			// The move cannot fail: clients are not served yet, so the topic cannot have been deleted.
-			_ = backend.cluster.MoveTopicPartition(topic, partition, e.intendedLeader(id, partition))
+	return backend.call(func(c *kfake.Cluster) error {
+		for _, topic := range e.topics.allNames() {
+			id, _ := e.topics.id(topic)
+			for partition := range int32(e.topics.partitionCount(topic)) {
+				// The move cannot fail: clients are not served yet, so the topic cannot have been deleted.
+				_ = c.MoveTopicPartition(topic, partition, e.intendedLeader(id, partition))
+			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // placeNewLeaders moves the partitions of the topics in a CreateTopics or CreatePartitions response to their intended
 // leaders. It ignores other responses.
-func (e *Engine) placeNewLeaders(resp kmsg.Response) {
+func (e *Engine) placeNewLeaders(resp kmsg.Response) error {
+	var errs []error
 	switch r := resp.(type) {
 	case *kmsg.CreateTopicsResponse:
 		for i := range r.Topics {
-			e.placeTopicLeaders(r.Topics[i].Topic, r.Topics[i].ErrorCode)
+			errs = append(errs, e.placeTopicLeaders(r.Topics[i].Topic, r.Topics[i].ErrorCode))
 		}
 	case *kmsg.CreatePartitionsResponse:
 		for i := range r.Topics {
-			e.placeTopicLeaders(r.Topics[i].Topic, r.Topics[i].ErrorCode)
+			errs = append(errs, e.placeTopicLeaders(r.Topics[i].Topic, r.Topics[i].ErrorCode))
 		}
 	}
+	return errors.Join(errs...)
 }
 
 // placeTopicLeaders moves each partition of a topic to its intended leader. code is the topic's error code in the
 // response, and nothing is moved unless it is 0.
-func (e *Engine) placeTopicLeaders(topic string, code int16) {
+func (e *Engine) placeTopicLeaders(topic string, code int16) error {
 	id, exists := e.topics.id(topic)
 	if code != 0 || !exists {
-		return
+		return nil
 	}
 	backend, _ := e.backend.(*kfakeBackend)
-	for partition := range int32(e.topics.partitionCount(topic)) {
-		leader := e.intendedLeader(id, partition)
-		if backend.cluster.LeaderFor(topic, partition) != leader {
-			// The error is ignored: it means that the topic was deleted in the meantime.
-			_ = backend.cluster.MoveTopicPartition(topic, partition, leader)
+	return backend.call(func(c *kfake.Cluster) error {
+		for partition := range int32(e.topics.partitionCount(topic)) {
+			leader := e.intendedLeader(id, partition)
+			if c.LeaderFor(topic, partition) != leader {
+				// The error is ignored: it means that the topic was deleted in the meantime.
+				_ = c.MoveTopicPartition(topic, partition, leader)
+			}
 		}
-	}
+		return nil
+	})
 }
 
 // intendedLeader returns the node that should lead a partition. That is the first replica if a client chose the

@@ -55,7 +55,7 @@ func (p *requestPlan) rewriteResponse(resp kmsg.Response) (kmsg.Response, error)
 type apiRule struct {
 	// maxVersion is the highest version that is offered. 0 means the backend's highest.
 	maxVersion int16
-	// persistent is set if a response acknowledges a write to disk. See [Engine.checkPersisted].
+	// persistent is set if a response acknowledges a write to disk. See [Client.recoverPanic].
 	persistent bool
 	// exclusive is set for the APIs that change or remove the configs of a topic. Their requests run one at a time, from
 	// planning to the response, so a plan may block and may rely on the configs that it reads.

@@ -1,7 +1,10 @@
 package engine
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -71,6 +74,49 @@ func TestOffsetsCommittedAfterATornEntrySurvive(t *testing.T) {
 	l.kill()
 	if got := l.committedOffset(); got != 9 {
 		t.Errorf("committed offset = %d, want 9", got)
+	}
+}
+
+// halfEntryBefore returns a damage function that puts the first half of a state log's last entry before that entry, as a
+// failed write and its retry did in release 0.10.0.
+func halfEntryBefore(t *testing.T, file string) func(dir string) {
+	t.Helper()
+	return damage(t, file, func(raw []byte) []byte {
+		const headerSize = 10
+		last := bytes.LastIndex(raw, []byte(`{"type"`)) - headerSize
+		return slices.Concat(raw[:(last+len(raw))/2], raw[last:])
+	})
+}
+
+func TestEntriesBehindAHalfEntryAreReadAndTheStartWarnsOnce(t *testing.T) {
+	t.Parallel()
+	var logged bytes.Buffer
+	warnings := slog.NewJSONHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn})
+	l := newTestLog(t, Options{Dir: t.TempDir(), Log: slog.New(warnings)}, 1)
+	l.commitOffset(2)
+	l.commitOffset(9)
+	l.newTxnProducer()
+	lastEpoch := l.newTxnProducer().identity.Epoch
+	l.kill(halfEntryBefore(t, "groups.log"), halfEntryBefore(t, "pids.log"))
+	l.kill()
+	if got := l.committedOffset(); got != 9 {
+		t.Errorf("committed offset = %d, want 9", got)
+	}
+	if got := l.newTxnProducer().identity.Epoch; got != lastEpoch+1 {
+		t.Errorf("epoch = %d, want %d", got, lastEpoch+1)
+	}
+	var files []string
+	for line := range bytes.Lines(logged.Bytes()) {
+		var warning struct {
+			File    string `json:"file"`
+			Dropped int    `json:"bytes_dropped"`
+		}
+		if json.Unmarshal(line, &warning) == nil && warning.Dropped > 0 {
+			files = append(files, filepath.Base(warning.File))
+		}
+	}
+	if want := []string{"groups.log", "pids.log"}; !slices.Equal(files, want) {
+		t.Errorf("the starts warned of %q, want %q", files, want)
 	}
 }
 

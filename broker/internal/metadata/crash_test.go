@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 }
 
 // runAppendingChild is the main function of a child process. Eight goroutines append changes to a log in dir, each
-// until it gets an error. The child then lifts its file size limit, and appends one more change.
+// until it gets an error. The child then lifts its file size limit, and tries one more change.
 func runAppendingChild(dir string, stdout io.Writer) {
 	if limit, err := strconv.ParseUint(os.Getenv(limitEnv), 10, 64); err == nil {
 		signal.Ignore(unix.SIGXFSZ)
@@ -87,7 +87,8 @@ func runAppendingChild(dir string, stdout io.Writer) {
 	}
 	value := "later"
 	if err := s.Append(context.Background(), SetConfig{Resource: Resource{Type: ResourceBroker}, Name: value, Value: &value}); err != nil {
-		printLine(stdout, "still refused", err)
+		<-s.Failed()
+		printLine(stdout, "stopped", strconv.Quote(s.Err().Error()))
 		return
 	}
 	printLine(stdout, "acked", value)
@@ -290,7 +291,7 @@ func TestNothingIsAcknowledgedThatDidNotReachTheDisk(t *testing.T) {
 	dir := t.TempDir()
 	cmd, lines := startChild(t, dir, limitEnv+"=16384")
 	var acked []string
-	refused := 0
+	refused, stopped := 0, false
 	for lines.Scan() {
 		word, name, _ := strings.Cut(lines.Text(), " ")
 		switch word {
@@ -298,6 +299,8 @@ func TestNothingIsAcknowledgedThatDidNotReachTheDisk(t *testing.T) {
 			acked = append(acked, name)
 		case "refused":
 			refused++
+		case "stopped":
+			stopped = true
 		default:
 			t.Fatalf("child says %q", lines.Text())
 		}
@@ -305,8 +308,8 @@ func TestNothingIsAcknowledgedThatDidNotReachTheDisk(t *testing.T) {
 	if err := cmd.Wait(); err != nil {
 		t.Fatal(err)
 	}
-	if refused == 0 || len(acked) < 2 || acked[len(acked)-1] != "later" {
-		t.Fatalf("%v acknowledged and %d refused, want some of both and one when there is room again", acked, refused)
+	if refused == 0 || len(acked) == 0 || !stopped {
+		t.Fatalf("%v acknowledged, %d refused, stopped: %t; want some of both, and a store that stays stopped", acked, refused, stopped)
 	}
 	configs := open(t, Options{Dir: dir, NodeID: 1}).Image().Configs(Resource{Type: ResourceBroker})
 	for _, name := range acked {

@@ -18,9 +18,10 @@
 //
 // # Location of the log
 //
-// By default the log is private. It lives in an in-process kfake cluster that no client can reach. Alternatively,
-// several brokers share a log in a remote cluster that speaks the Kafka protocol ([Remote]). They create its topics if
-// those are missing. If several brokers initialize a new log at the same time, the first entry wins.
+// By default the log is private. It lives in an in-process kfake cluster that no client can reach, and a failed write
+// to its files stops the store. Alternatively, several brokers share a log in a remote cluster that speaks the Kafka
+// protocol ([Remote]). They create its topics if those are missing. If several brokers initialize a new log at the same
+// time, the first entry wins.
 //
 // An unreachable remote cluster does not stop the store. The store keeps its last image, reports the problem in
 // [Store.Status] and retries, and Append waits for as long as its context allows. A different cluster at the same

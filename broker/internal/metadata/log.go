@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/gofrs/flock"
@@ -33,6 +36,17 @@ type topicLog struct {
 
 	lock    *flock.Flock // lock on the log's directory; nil for an in-memory log
 	cluster *kfake.Cluster
+	// writeErr is the first failed write to the files of a private log. The log then takes no more entries, because
+	// kfake does not undo all of a failed write, and the store stops.
+	writeErr atomic.Pointer[error]
+}
+
+// writeFailure returns the error of l.writeErr, or nil.
+func (l *topicLog) writeFailure() error {
+	if err := l.writeErr.Load(); err != nil {
+		return permanentError{*err}
+	}
+	return nil
 }
 
 func (l *topicLog) snapshotTopic() string  { return l.topic + "_snapshots" }
@@ -47,7 +61,7 @@ func openPrivate(dir string, log *slog.Logger) (*topicLog, error) {
 		kfake.SyncWrites(),
 		// The interval is 100 years, so that kfake's log cleaner never runs.
 		kfake.BrokerConfigs(map[string]string{"log.cleaner.backoff.ms": "3153600000000"}),
-		kfake.WithLogger(kfakeLogger{log}),
+		kfake.WithLogger(kfakeLogger{log, &l.writeErr}),
 	}
 	if dir != "" {
 		if err := l.lockDir(dir); err != nil {
@@ -65,7 +79,7 @@ func openPrivate(dir string, log *slog.Logger) (*topicLog, error) {
 		if l.cluster.TopicInfo(topic) != nil {
 			continue
 		}
-		if err = l.cluster.CreateTopic(topic, 1, logTopicConfigs()); err != nil {
+		if err = errors.Join(l.cluster.CreateTopic(topic, 1, logTopicConfigs()), l.writeFailure()); err != nil {
 			return nil, errors.Join(fmt.Errorf("create topic %s: %w", topic, err), l.close())
 		}
 	}
@@ -102,13 +116,22 @@ func (l *topicLog) endOffset(ctx context.Context) (int64, error) {
 
 // append writes values as the next entries, in one batch, and returns once they are durable.
 func (l *topicLog) append(ctx context.Context, values [][]byte) error {
+	if err := l.writeFailure(); err != nil {
+		return err
+	}
 	_, err := l.kafka.produce(ctx, l.topic, values, produceTimeout)
-	return err
+	if err != nil {
+		return cmp.Or(l.writeFailure(), err)
+	}
+	return nil
 }
 
 // poll returns entries of the log, starting at the given offset. If there are none, it waits up to pollWait for some to
 // arrive. The end result is the offset after the log's last entry.
 func (l *topicLog) poll(ctx context.Context, from int64) (records []*kgo.Record, end int64, err error) {
+	if err := l.writeFailure(); err != nil {
+		return nil, 0, err
+	}
 	return l.kafka.fetch(ctx, l.topic, from, pollWait)
 }
 
@@ -128,12 +151,20 @@ func (l *topicLog) close() error {
 	return l.lock.Unlock()
 }
 
-// kfakeLogger logs the warnings and errors of the in-process kfake cluster.
-type kfakeLogger struct{ log *slog.Logger }
+// kfakeLogger logs the warnings and errors of the in-process kfake cluster, and keeps its first failed write.
+type kfakeLogger struct {
+	log      *slog.Logger
+	writeErr *atomic.Pointer[error]
+}
 
 func (k kfakeLogger) Logf(level kfake.LogLevel, format string, args ...any) {
-	if level == kfake.LogLevelError || level == kfake.LogLevelWarn {
-		k.log.Warn("metadata log", slog.String("detail", fmt.Sprintf(format, args...)))
+	if level != kfake.LogLevelError && level != kfake.LogLevelWarn {
+		return
+	}
+	text := fmt.Sprintf(format, args...)
+	k.log.Warn("metadata log", slog.String("detail", text))
+	if strings.HasPrefix(text, "persist ") {
+		k.writeErr.CompareAndSwap(nil, new(fmt.Errorf("write to the metadata log: %s", text)))
 	}
 }
 

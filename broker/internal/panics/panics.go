@@ -66,13 +66,21 @@ func (h *Handler) Stop() {
 	}
 }
 
+// Fail closes the [Handler.Failed] channel for a fatal error that is no panic, such as a failed write. It does nothing
+// on a nil Handler.
+func (h *Handler) Fail(err error) {
+	if h != nil {
+		h.cancelFatal(err)
+	}
+}
+
 // Count returns the number of panics that were reported, fatal or not.
 func (h *Handler) Count() uint64 { return h.count.Load() }
 
-// Failed returns a channel that is closed after a fatal panic.
+// Failed returns a channel that is closed after a fatal panic or [Handler.Fail].
 func (h *Handler) Failed() <-chan struct{} { return h.fatal.Done() }
 
-// Err returns the error for the first fatal panic, or nil if there has been none.
+// Err returns the error for the first fatal panic or [Handler.Fail], or nil if there has been none.
 func (h *Handler) Err() error {
 	if h == nil {
 		return nil

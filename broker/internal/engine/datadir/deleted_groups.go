@@ -38,7 +38,7 @@ func (d *Dir) deleteOffsetsOfDeletedGroups() error {
 	if err := log.read(&deletedAt); err != nil || len(deletedAt) == 0 {
 		return err
 	}
-	entries, _, _, err := readStateLog(d.file(groupsFile))
+	entries, _, err := readStateLog(d.file(groupsFile))
 	if err != nil {
 		return err
 	}

@@ -91,13 +91,16 @@ func checkCluster(path, clusterID string) error {
 	return nil
 }
 
-// prepare reads the saved state, and repairs the files if the last stop was not clean or a partition has changed since
-// its snapshot. It then brings each partition's snapshot up to date. It also removes the marker of a clean stop,
-// kfake's saved broker configs and the list of deleted groups, and restores the start offsets of share groups. Finally
-// it shortens the strings that kfake could not send.
+// prepare reads the saved state and drops the damaged entries of the state logs. It repairs the files if the last stop
+// was not clean or a partition has changed since its snapshot. It then brings each partition's snapshot up to date. It
+// also removes the marker of a clean stop, kfake's saved broker configs and the list of deleted groups, and restores
+// the start offsets of share groups. Finally it shortens the strings that kfake could not send.
 func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 	partitions, err := d.read(durable)
 	if err != nil {
+		return err
+	}
+	if err = d.dropDamagedEntries(log); err != nil {
 		return err
 	}
 	_, cleanFileErr := os.Stat(d.file(cleanFile))
@@ -108,10 +111,8 @@ func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 		return removeErr
 	}
 	if cleanFileErr == nil && !slices.ContainsFunc(partitions, (*partition).changedSinceSnapshot) {
-		// The last stop was clean. Appending no entries only cuts off a damaged end of each log.
 		d.Windows, err = readWindows(d.path)
-		err = errors.Join(err, d.Transactions.forgetCommits(), appendEntries(d.file(groupsFile), nil),
-			appendEntries(d.file(pidsFile), nil))
+		err = errors.Join(err, d.Transactions.forgetCommits())
 	} else {
 		err = d.repair(partitions, log)
 	}

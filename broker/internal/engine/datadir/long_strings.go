@@ -53,7 +53,7 @@ func shortenJSONFile(file string, log *slog.Logger) error {
 }
 
 func shortenStateLog(file string, log *slog.Logger) error {
-	entries, _, _, err := readStateLog(file)
+	entries, _, err := readStateLog(file)
 	if err != nil {
 		return err
 	}
@@ -67,11 +67,7 @@ func shortenStateLog(file string, log *slog.Logger) error {
 	if len(all) == 0 {
 		return nil
 	}
-	var content []byte
-	for _, entry := range entries {
-		content = appendLogEntry(content, entry)
-	}
-	return writeShortened(file, content, all, log)
+	return writeShortened(file, encodeStateLog(entries), all, log)
 }
 
 // writeShortened copies a file, warns of each long string, and only then replaces the file with content.

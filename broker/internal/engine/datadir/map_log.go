@@ -16,7 +16,7 @@ type mapLog struct {
 
 // read decodes the file into the map that m points to. It ignores an incomplete last entry.
 func (l *mapLog) read(m any) error {
-	entries, _, _, readErr := readStateLog(l.path)
+	entries, _, readErr := readStateLog(l.path)
 	for _, entry := range entries {
 		if err := json.Unmarshal(entry, m); err != nil {
 			return fmt.Errorf("%s: %w", l.path, err)

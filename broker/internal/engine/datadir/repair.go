@@ -52,7 +52,7 @@ func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
 	if err := d.deleteOffsetsOfDeletedGroups(); err != nil {
 		return err
 	}
-	pidLogEntries, _, _, err := readStateLog(d.file(pidsFile))
+	pidLogEntries, _, err := readStateLog(d.file(pidsFile))
 	if err != nil {
 		return err
 	}

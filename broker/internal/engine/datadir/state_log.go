@@ -1,11 +1,13 @@
 package datadir
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"hash/crc32"
 	"io/fs"
+	"log/slog"
 	"os"
 )
 
@@ -44,41 +46,88 @@ func appendLogEntry(dst, data []byte) []byte {
 	return append(dst, body...)
 }
 
-// readStateLog returns the JSON of each entry of groups.log or pids.log. A missing file counts as empty. The intact
-// result is the file's content before the first incomplete or corrupt entry, and the torn result reports whether there
-// is such an entry. An entry with an unknown format version is an error.
-func readStateLog(file string) (entries [][]byte, intact []byte, torn bool, err error) {
+// readStateLog returns the JSON of each intact entry of a state log, and the number of bytes that belong to none. A
+// missing file counts as empty. An entry with an unknown format version is an error.
+//
+// Intact entries can follow a damaged one: releases up to 0.10.0 went on after a failed write, and acknowledged them.
+func readStateLog(file string) (entries [][]byte, damagedBytes int, err error) {
 	raw, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, false, err
+		return nil, 0, err
 	}
-	for offset := 0; ; {
+	for offset := 0; offset < len(raw); {
 		data, next, ok := readLogEntry(raw, offset)
 		if !ok {
-			return entries, raw[:offset], offset < len(raw), nil
+			next = nextPossibleEntry(raw, offset+1)
+			damagedBytes += next - offset
+			offset = next
+			continue
 		}
 		if v := int(binary.LittleEndian.Uint16(raw[offset+entryVersionAt:])); v != formatVersion {
-			return nil, nil, false, unknownVersion(file, v)
+			return nil, 0, unknownVersion(file, v)
 		}
 		entries = append(entries, data)
 		offset = next
 	}
+	return entries, damagedBytes, nil
 }
 
-// appendEntries appends entries to groups.log or pids.log, by replacing the file atomically. It first cuts off an
-// incomplete or corrupt end, even if there are no entries to append: kfake would write its own entries after the
-// damage, and could never read them back.
-func appendEntries(file string, entries []any) error {
-	_, content, torn, err := readStateLog(file)
-	if err != nil || !torn && len(entries) == 0 {
+// nextPossibleEntry returns the first offset, at or after from, at which an entry may begin, or len(raw). It looks for
+// the version and the start of a JSON object. Data from clients cannot imitate those, because JSON escapes control
+// characters.
+func nextPossibleEntry(raw []byte, from int) int {
+	versionAt := min(from+entryVersionAt, len(raw))
+	distance := bytes.Index(raw[versionAt:], []byte{formatVersion, 0, '{'})
+	if distance < 0 {
+		return len(raw)
+	}
+	return from + distance
+}
+
+// encodeStateLog returns the content of a state log with the given entries.
+func encodeStateLog(entries [][]byte) []byte {
+	var content []byte
+	for _, entry := range entries {
+		content = appendLogEntry(content, entry)
+	}
+	return content
+}
+
+// dropDamagedEntries rewrites each state log that has incomplete or corrupt entries without them, and warns of that.
+// kfake reads nothing behind such an entry.
+func (d *Dir) dropDamagedEntries(log *slog.Logger) error {
+	for _, name := range []string{groupsFile, pidsFile, deletedGroupsFile, shareStartsFile} {
+		entries, damagedBytes, err := readStateLog(d.file(name))
+		if err != nil {
+			return err
+		}
+		if damagedBytes == 0 {
+			continue
+		}
+		log.Warn("dropping incomplete or corrupt entries of a state log", slog.String("file", d.file(name)),
+			slog.Int("bytes_dropped", damagedBytes), slog.Int("entries_kept", len(entries)))
+		if err := WriteFile(d.file(name), encodeStateLog(entries)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// appendEntries appends entries to groups.log or pids.log, by replacing the file atomically.
+func appendEntries(file string, added []any) error {
+	if len(added) == 0 {
+		return nil
+	}
+	entries, _, err := readStateLog(file)
+	if err != nil {
 		return err
 	}
-	for _, entry := range entries {
+	for _, entry := range added {
 		data, err := json.Marshal(entry)
 		if err != nil {
 			return err
 		}
-		content = appendLogEntry(content, data)
+		entries = append(entries, data)
 	}
-	return WriteFile(file, content)
+	return WriteFile(file, encodeStateLog(entries))
 }

@@ -30,7 +30,7 @@ func CheckVersion(dir string) error {
 		{transactionsDir + "/*.json", checkJSON},
 		{"partitions/*/" + snapshotFile, checkJSON},
 		{"partitions/*/*" + indexSuffix, checkIndex},
-		{"*.log", func(file string) error { _, _, _, err := readStateLog(file); return err }},
+		{"*.log", func(file string) error { _, _, err := readStateLog(file); return err }},
 	} {
 		names, err := fs.Glob(root, c.pattern)
 		if err != nil {

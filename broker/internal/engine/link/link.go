@@ -12,9 +12,6 @@ type Backend interface {
 	// Open returns a new connection without waiting for the network. With toController, its requests reach the
 	// controller.
 	Open(toController bool) (Conn, error)
-	// WriteFailures returns the number of failed disk writes so far. It does not count writes of record batches,
-	// because the backend reports those failures in its responses.
-	WriteFailures() uint64
 	// Close shuts the backend down. Requests in flight fail with an error.
 	Close() error
 }

@@ -262,9 +262,6 @@ func (cl *Cluster) Open(bool) (link.Conn, error) {
 	return conn, nil
 }
 
-// WriteFailures returns 0: the upstream cluster reports its own storage errors.
-func (*Cluster) WriteFailures() uint64 { return 0 }
-
 // removeConn forgets a connection that has been closed, so that Close no longer waits for it.
 func (cl *Cluster) removeConn(conn *pooledConn) {
 	cl.mu.Lock()
