@@ -162,6 +162,20 @@ func TestUncommittedRecordsAreNotReadAfterAKill(t *testing.T) {
 // A rebuilt index equals the one that kfake wrote, except for the timestamps, which kfake recomputes.
 func TestARebuiltIndexMatchesTheOriginal(t *testing.T) {
 	t.Parallel()
+	t.Run("lost", func(t *testing.T) {
+		t.Parallel()
+		checkRebuiltIndex(t, func(file string, _ []byte) error { return os.Remove(file) })
+	})
+	t.Run("half an entry before the others", func(t *testing.T) {
+		t.Parallel()
+		checkRebuiltIndex(t, func(file string, original []byte) error {
+			return os.WriteFile(file, slices.Concat(original[:entrySize/2], original), 0o600)
+		})
+	})
+}
+
+func checkRebuiltIndex(t *testing.T, damageIndex func(file string, original []byte) error) {
+	t.Helper()
 	ctx, dir := testContext(t), t.TempDir()
 	e := openEngine(t, Options{NodeID: 1, Dir: dir})
 	createTopic(t, e, "t", 1)
@@ -182,7 +196,7 @@ func TestARebuiltIndexMatchesTheOriginal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err = os.Remove(file); err != nil {
+	if err = damageIndex(file, original); err != nil {
 		t.Fatal(err)
 	}
 	openEngine(t, Options{NodeID: 1, Dir: dir})

@@ -24,33 +24,46 @@ const (
 	indexTransactionalAt = 14 // one byte; the 8 bytes before it hold a timestamp, which kfake recomputes
 )
 
-// segmentIndex collects the entries that a segment's index file lacks, while the segment is scanned.
+// segmentIndex compares a segment's index file with its batches, while the segment is scanned.
 type segmentIndex struct {
 	file           string
-	fileSize       int64
-	batchCount     int64
-	missingEntries []byte
+	stored         []byte // the content of the file
+	validSize      int    // the length of the prefix of stored that matches the batches
+	missingEntries []byte // the entries of the batches behind that prefix
 }
 
-// openIndex returns a segmentIndex with the current size of an index file, which need not exist.
+// openIndex reads an index file, which need not exist.
 func openIndex(file string) (*segmentIndex, error) {
-	index := &segmentIndex{file: file}
-	info, err := os.Stat(file)
-	switch {
-	case err == nil:
-		index.fileSize = info.Size()
-	case !errors.Is(err, fs.ErrNotExist):
+	stored, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	return index, nil
+	return &segmentIndex{file: file, stored: stored}, nil
 }
 
-// addBatch counts the segment's next batch, and builds its entry if the index file ends before it.
+// addBatch takes the segment's next batch. From the first batch whose stored entry is missing or wrong, it builds the
+// entries anew. Releases up to 0.10.0 went on behind half an entry.
 func (index *segmentIndex) addBatch(b []byte) {
-	index.batchCount++
-	if index.batchCount*indexEntrySize > index.fileSize {
-		index.missingEntries = append(index.missingEntries, indexEntry(b)...)
+	entry := indexEntry(b)
+	if len(index.missingEntries) == 0 && startsWithEntry(index.stored[index.validSize:], entry) {
+		index.validSize += indexEntrySize
+	} else {
+		index.missingEntries = append(index.missingEntries, entry...)
 	}
+}
+
+// startsWithEntry reports whether stored begins with an intact entry that equals want, except for its timestamp.
+func startsWithEntry(stored, want []byte) bool {
+	if len(stored) < indexEntrySize {
+		return false
+	}
+	isIntact := stored[0] == formatVersion && stored[indexChecksumAt] == indexChecksum(stored)
+	sameEpoch := binary.LittleEndian.Uint32(stored[indexEpochAt:]) == binary.LittleEndian.Uint32(want[indexEpochAt:])
+	return isIntact && sameEpoch && stored[indexTransactionalAt] == want[indexTransactionalAt]
+}
+
+func indexChecksum(entry []byte) byte {
+	return byte(crc32.Checksum(entry[indexEpochAt:indexEntrySize], crc32.MakeTable(crc32.Castagnoli)))
 }
 
 // indexEntry returns the segment index entry for the batch b.
@@ -61,21 +74,18 @@ func indexEntry(b []byte) []byte {
 	if batch.Attributes(b)&(batch.AttrTransactional|batch.AttrControl) == batch.AttrTransactional {
 		entry[indexTransactionalAt] = 1
 	}
-	entry[indexChecksumAt] = byte(crc32.Checksum(entry[indexEpochAt:], crc32.MakeTable(crc32.Castagnoli)))
+	entry[indexChecksumAt] = indexChecksum(entry)
 	return entry
 }
 
 // complete truncates or extends the index file so that it has exactly one entry per batch.
 func (index *segmentIndex) complete() error {
-	wantSize := index.batchCount * indexEntrySize
-	if wantSize == index.fileSize {
-		return nil
-	}
-	if index.fileSize > 0 {
-		keptSize := wantSize - int64(len(index.missingEntries)) // cuts off a partial entry, and surplus entries
-		if err := os.Truncate(index.file, keptSize); err != nil {
+	if index.validSize < len(index.stored) {
+		if err := os.Truncate(index.file, int64(index.validSize)); err != nil {
 			return err
 		}
+	} else if len(index.missingEntries) == 0 {
+		return nil
 	}
 	const synced = true
 	return writeInPlace(index.file, os.O_APPEND, index.missingEntries, synced)
