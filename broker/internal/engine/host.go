@@ -367,7 +367,7 @@ func (h *Host) handleRequest(client *Client, frame, out []byte, disconnected <-c
 	if !ok || header.Version < supported.Min || header.Version > supported.Max {
 		return nil, fmt.Errorf("key %d version %d is not served", header.Key, header.Version)
 	}
-	if err := req.ReadFrom(body); err != nil {
+	if err = req.ReadFrom(body); err != nil {
 		return nil, fmt.Errorf("decode key %d version %d: %w", header.Key, header.Version, err)
 	}
 	client.SetClientID(link.Deref(header.ClientID))
@@ -398,7 +398,8 @@ func (h *Host) handleRequest(client *Client, frame, out []byte, disconnected <-c
 		if produce, ok := req.(*kmsg.ProduceRequest); ok && produce.Acks == 0 {
 			return nil, nil
 		}
-		err := errors.Join(h.engine.placeNewLeaders(outcome.resp), h.removeOtherNodesPartitions(client.node, outcome.resp))
+		err = errors.Join(h.engine.placeNewLeaders(outcome.resp),
+			h.removeOtherNodesPartitions(client.node, outcome.resp))
 		if err != nil {
 			return nil, err
 		}

@@ -14,7 +14,7 @@ type mapLog struct {
 	room    int // the bytes that may be appended before the file is replaced
 }
 
-// read decodes the file into the map that m points to. It ignores an incomplete last entry.
+// read decodes the file into the map that m points to. It ignores incomplete entries.
 func (l *mapLog) read(m any) error {
 	entries, _, readErr := readStateLog(l.path)
 	for _, entry := range entries {
@@ -25,8 +25,8 @@ func (l *mapLog) read(m any) error {
 	return readErr
 }
 
-// save appends the changed keys of the map. It replaces the file with the whole map instead at the first call, after an
-// error, and once the changes have outgrown the map.
+// save appends the changed keys of the map. It replaces the file with the whole map instead at the first call, and
+// once the changes have outgrown the map.
 func (l *mapLog) save(changed, whole any) error {
 	if l.room <= 0 {
 		return l.replace(whole)
@@ -36,10 +36,7 @@ func (l *mapLog) save(changed, whole any) error {
 		return err
 	}
 	l.room -= len(data)
-	if err = writeInPlace(l.path, os.O_APPEND, appendLogEntry(nil, data), l.durable); err != nil {
-		l.room = 0 // nothing behind an incomplete entry could be read
-	}
-	return err
+	return writeInPlace(l.path, os.O_APPEND, appendLogEntry(nil, data), l.durable)
 }
 
 func (l *mapLog) replace(whole any) error {
