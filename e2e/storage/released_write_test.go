@@ -140,8 +140,8 @@ func (s *stored) produce(transactionalID *string, h batchHeader, topic string, p
 	return result.BaseOffset
 }
 
-// pushConfigRequest is a PushConfig request (KIP-1324) with one string config. kmsg does not have it. Its response begins like
-// that of EndTxn v3, which it borrows along with the methods that say "flexible".
+// pushConfigRequest is a PushConfig request (KIP-1324) with one string config. kmsg does not have it. Its response is like that
+// of UnregisterBroker, and it borrows the other methods from EndTxn.
 type pushConfigRequest struct {
 	kmsg.EndTxnRequest
 
@@ -150,7 +150,7 @@ type pushConfigRequest struct {
 
 func (*pushConfigRequest) Key() int16                  { return 95 }
 func (*pushConfigRequest) IsFlexible() bool            { return true }
-func (*pushConfigRequest) ResponseKind() kmsg.Response { return &kmsg.EndTxnResponse{Version: 3} }
+func (*pushConfigRequest) ResponseKind() kmsg.Response { return &kmsg.UnregisterBrokerResponse{} }
 
 func (r *pushConfigRequest) AppendTo(b []byte) []byte {
 	const typeString, notDefault, noTags = 2, 0, 0
