@@ -22,7 +22,9 @@ func (e *Engine) stopIfWriteFailed(err error) error {
 		return nil
 	}
 	backend, _ := e.backend.(*kfakeBackend)
-	backend.fail(err)
+	if backend.recordFailure(err) {
+		backend.announceFailure()
+	}
 	return closedBy(err)
 }
 
@@ -42,18 +44,21 @@ func (b *kfakeBackend) writeFailure() error {
 	return b.failure
 }
 
-// fail closes all connections, refuses new ones, and tells the engine's owner to shut down. Only the first call counts.
-func (b *kfakeBackend) fail(cause error) {
-	err := fmt.Errorf("write to data directory %s: %w", b.dir, cause)
+// recordFailure keeps the first failed write, after which the backend opens no connection. It reports whether cause is
+// the first.
+func (b *kfakeBackend) recordFailure(cause error) bool {
 	b.mu.Lock()
-	isFirst := b.failure == nil
-	if isFirst {
-		b.failure = err
+	defer b.mu.Unlock()
+	if b.failure != nil {
+		return false
 	}
-	b.mu.Unlock()
-	if !isFirst {
-		return
-	}
+	b.failure = fmt.Errorf("write to data directory %s: %w", b.dir, cause)
+	return true
+}
+
+// announceFailure closes all connections, and tells the engine's owner to shut down.
+func (b *kfakeBackend) announceFailure() {
+	err := b.writeFailure()
 	b.log.Error("stopping after a failed write: free disk space or repair the disk, then start again",
 		slog.Any("error", err))
 	for _, conn := range b.openConns() {
@@ -68,8 +73,11 @@ func (b *kfakeBackend) fail(cause error) {
 //
 // kfake cannot be closed afterwards. Its open files and the calls that wait for it remain until the process ends.
 func (b *kfakeBackend) halt(cause error) {
-	b.fail(cause)
-	close(b.halted)
+	isFirst := b.recordFailure(cause)
+	close(b.halted) // before the owner hears of it, or its Close would call kfake
+	if isFirst {
+		b.announceFailure()
+	}
 	runtime.Goexit()
 }
 

@@ -87,22 +87,27 @@ func TestAFailedWriteOfAnUnusedFileStopsNothing(t *testing.T) {
 	l.commitOffset(1)
 }
 
-// kfake writes the markers in a random order, so the first one is sometimes written.
+// kfake writes the markers in a random order. Half of the rounds let it write none.
 func TestACommitWhoseMarkerCannotBeWrittenLeavesAllOrNothing(t *testing.T) {
 	t.Parallel()
-	for range 10 {
+	for round := range 10 {
 		l := newTestLog(t, Options{Dir: t.TempDir()}, 2)
 		txn := l.newTxnProducer()
 		txn.send(0, 1)
 		txn.sendOffset(5)
 		l.restart() // kfake opens the segments again for the markers
-		undo := l.obstruct("partitions/t-1/0.idx")
+		undos := []func(){l.obstruct("partitions/t-1/0.idx")}
+		if round%2 == 0 {
+			undos = append(undos, l.obstruct("partitions/t-0/0.idx"))
+		}
 		id := txn.identity
 		commit := &kmsg.EndTxnRequest{Version: 5, TransactionalID: id.TransactionalID, ProducerID: id.ID, ProducerEpoch: id.Epoch, Commit: true}
 		if resp, err := l.e.Request(t.Context(), commit); !errors.Is(err, link.ErrClosed) {
 			t.Fatalf("EndTxn = %+v, %v; want link.ErrClosed", resp, err)
 		}
-		undo()
+		for _, undo := range undos {
+			undo()
+		}
 		l.restart()
 		isCommitted := txn.end(5, true) == 0
 		if got := l.committedOffset(); (got == 5) != isCommitted {
