@@ -27,7 +27,7 @@ import (
 const (
 	allowEverybody       = "allow.everyone.if.no.acl.found=true"
 	denyCommand          = "--deny-principal 'User:*'"
-	copyACLsFirst        = "without that config"
+	copyACLsFirst        = "set to false"
 	anonymousIsSuperUser = "super.users=User:ANONYMOUS"
 )
 
@@ -140,6 +140,11 @@ func TestAProxyThatAllowsEveryoneNeedsACLsIfKafkaHasSome(t *testing.T) {
 		"Kafka protects a group":            {kafka: "allow READ Group payroll", remedy: copyACLsFirst},
 		"only the log's ACL was copied":     {kafka: wages, proxy: denyMetadataTopics, remedy: copyACLsFirst},
 		"the proxy may not list them":       {describeACLs: kerr.ClusterAuthorizationFailed, remedy: copyACLsFirst},
+		"another topic has an ACL":          {kafka: wages, proxy: "allow READ Topic other", remedy: copyACLsFirst},
+		"a part of a prefix has an ACL":     {kafka: "allow READ Topic wa~", proxy: wages, remedy: copyACLsFirst},
+		"a group of that name has an ACL":   {kafka: wages, proxy: "allow READ Group wages", remedy: copyACLsFirst},
+		"a prefix covers them":              {kafka: wages, proxy: "allow WRITE Topic wa~"},
+		"the wildcard covers them":          {kafka: wages, proxy: "allow WRITE Topic *"},
 		"they were copied":                  {kafka: wages, proxy: wages},
 		"Kafka has no ACLs":                 {},
 		"Kafka protects only the proxy log": {kafka: denyMetadataTopics},
