@@ -61,6 +61,8 @@ func ownHarms(t *testing.T) []ownHarm {
 		rate("a broker's rate", "{config: {broker1: {max.connection.creation.rate: 15}}}", aConnects, admitted),
 		rate("a listener's rate", "{config: {broker1: {listener.name.plaintext.max.connection.creation.rate: 15}}}", aConnects, admitted),
 		rate("an address's rate", "{quota: {ip: 10.1.0.7, connection_creation_rate: 15}}", aConnects, admitted),
+		rate("a rate before a cut", "{config: {broker1: {max.connection.creation.rate: 15}}}", aConnects, "{cut: [dc, broker1], for: 9s}",
+			"{heal: [dc, broker1], until: {connected: 100%}, timeout: 2m}"),
 		rate("a rate after a restart", "{restart: broker1, with: {config: {max.connection.creation.rate: 15}}}", aConnects, admitted),
 		{
 			name: "a program's rate", harmful: "rate=15", harmless: "rate=5000", twinNeedsEdit: true,
@@ -197,6 +199,36 @@ func TestAShareOfDenialsShowsAGuestThatADENYMisses(t *testing.T) {
 		}
 		if code, r := f.run(t); code != want {
 			t.Errorf("with a DENY for %s, run = exit %d with %q, want %d", host, code, r.Scenarios[0].Message, want)
+		}
+	}
+}
+
+func TestThePrintedEditExpectsLostRecords(t *testing.T) {
+	t.Parallel()
+	kit.Long(t, "it waits for timeouts")
+	for app, timeouts := range map[string]string{
+		"java-producer": "delivery.timeout.ms: 3000, request.timeout.ms: 2000", "librdkafka-producer": "message.timeout.ms: 2500",
+	} {
+		c := ownHarm{stepList: stepList{
+			head:  harness.StandardLab + "clients: {a: {count: 2, app: " + app + ", topic: t, every: 250ms, properties: {" + timeouts + "}}}\n",
+			steps: []string{"{connect: a, until: {working: 100%}}", "{cut: [dc, broker1], for: 6s}", "{heal: [dc, broker1], until: {working: 100%}}"},
+		}}
+		if code, r := c.edited(t, c.stepList, nil).run(t); code != 0 {
+			t.Errorf("with the edit for a %s, run = exit %d with %q, want 0", app, code, r.Scenarios[0].Message)
+		}
+	}
+}
+
+func TestTheRunnerTakesNoSlotOfAProgramsDefaultLimit(t *testing.T) {
+	t.Parallel()
+	for limit, want := range map[int]int{4: 2, 6: 0} {
+		f := stepList{head: harness.StandardLab + "clients: {a: {count: 4}}\n", steps: []string{
+			fmt.Sprintf("{exec: {in: dc, cmd: '%s configs --bootstrap-server broker1:9092 --alter --broker-defaults "+
+				"--add-config max.connections=%d'}, timeout: 2m}", harness.BinaryPath(t), limit),
+			aConnects,
+		}}
+		if code, r := f.run(t); code != want {
+			t.Errorf("with a default of %d, run = exit %d with %q, want %d", limit, code, r.Scenarios[0].Message, want)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/base/wait"
@@ -78,13 +79,14 @@ func (r *run) noteProgramChanges(ctx context.Context) error {
 			return nil
 		}
 		r.noteProgramChange(change)
-		return r.admins.adoptConfigs(ctx, change, name)
+		return r.adoptConfigs(ctx, change, name)
 	})
 }
 
 // adoptConfigs records a program's change of a broker's configs, and keeps the room that the runner has after a config step.
 // It leaves a default of the cluster as it is, because a value for the broker would hide that default's later changes.
-func (ac *adminConns) adoptConfigs(ctx context.Context, change *plan.Step, node string) error {
+func (r *run) adoptConfigs(ctx context.Context, change *plan.Step, node string) error {
+	ac := r.admins
 	a := ac.to(node)
 	room := ac.plan.RunnerRoom(change, node)
 	for _, c := range change.Configs {
@@ -100,11 +102,21 @@ func (ac *adminConns) adoptConfigs(ctx context.Context, change *plan.Step, node 
 		if err != nil {
 			return err
 		}
-		if !isOwn {
-			delete(room, c.Key)
+		if isOwn {
+			continue
+		}
+		delete(room, c.Key)
+		if limit, notANumber := strconv.Atoi(c.Value); notANumber == nil && r.mayFill(limit) {
+			return fmt.Errorf("a program set %s=%d as the cluster's default, so the runner's connection would take a slot "+
+				"that the clients need: set it for each broker, as with --broker %s, or in a config step", c.Key, limit, a.node.Config["node.id"])
 		}
 	}
 	return ac.alterConfigs(ctx, node, room)
+}
+
+// mayFill reports whether the file's clients may have so many connections at one time.
+func (r *run) mayFill(limit int) bool {
+	return slices.ContainsFunc(r.demands(), func(d demand) bool { return max(d.total, d.everywhere) >= limit })
 }
 
 func (r *run) noteProgramChange(change *plan.Step) {

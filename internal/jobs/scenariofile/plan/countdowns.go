@@ -56,8 +56,17 @@ func (p *Plan) Undoes(later, change *Step, c *topology.Clients, started Countdow
 			return p.certificateExpiry(change, s, c)
 		}
 	}
-	// The states of the file's steps lack what a program has changed.
-	return inState(later.Before) == started && inState(later.After) != started
+	if inState(later.Before) != started { // the states of the file's steps lack what a program has changed
+		return later.setsAllConfigsOf(change)
+	}
+	return inState(later.After) != started
+}
+
+func (s *Step) setsAllConfigsOf(earlier *Step) bool {
+	isKept := func(old topology.ConfigChange) bool {
+		return !slices.ContainsFunc(s.Configs, func(c topology.ConfigChange) bool { return c.Node == old.Node && c.Key == old.Key })
+	}
+	return s.Action == topology.ActionConfig && len(earlier.Configs) > 0 && !slices.ContainsFunc(earlier.Configs, isKept)
 }
 
 // rateWindow returns the window of a connection rate that has become lower, for a group that connects more than once in

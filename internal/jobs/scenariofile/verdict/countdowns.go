@@ -78,6 +78,8 @@ func (l *Ledger) advanceCountdowns(period *Group, now time.Time) {
 		case !t.isPending():
 		case period.stopped && t.Kind != plan.CertificateExpiry:
 			t.startedAt = time.Time{}
+		case t.Kind == plan.RateWindow && l.isCutOff(period): // it uses up no window
+			t.startedAt = time.Time{}
 		case t.startedAt.IsZero():
 			if l.startsCountdown(c, period, now) {
 				t.startedAt = now
@@ -94,8 +96,7 @@ func (l *Ledger) advanceCountdowns(period *Group, now time.Time) {
 // startsCountdown reports whether a running group has begun to use up a window or its sessions.
 func (l *Ledger) startsCountdown(c *untriedChange, period *Group, now time.Time) bool {
 	isAnyServed := period.Lacking() < period.Spec.Count
-	isCutOff := !isAnyServed && l.plan.HasOutage(l.step.After, period.Spec)
-	if period.NotDue > 0 || isCutOff {
+	if period.NotDue > 0 || l.isCutOff(period) {
 		return false
 	}
 	if c.countdown.Kind == plan.RateWindow {
@@ -103,6 +104,11 @@ func (l *Ledger) startsCountdown(c *untriedChange, period *Group, now time.Time)
 	}
 	areOthersOverdue := isAnyServed && now.Sub(l.lastChange) > l.allowance(period.Spec)
 	return !c.needs.Reconnects && (period.Lacking() == 0 || areOthersOverdue)
+}
+
+// isCutOff reports whether an outage keeps all clients of a group from being served.
+func (l *Ledger) isCutOff(period *Group) bool {
+	return period.Lacking() >= period.Spec.Count && l.plan.HasOutage(l.step.After, period.Spec)
 }
 
 // isShownBy reports whether a period has the harm that follows when the countdown runs out.
@@ -162,7 +168,7 @@ func (l *Ledger) countdownConditions(kind plan.CountdownKind, g *Group) []string
 	case g.Spec.App != nil:
 		return []string{"working: 100%", "errors: 0"}
 	}
-	return []string{"dropped: 0", "failed: 0"}
+	return []string{"dropped: 0"}
 }
 
 // addSteps returns the edit that adds steps at the end of the file.

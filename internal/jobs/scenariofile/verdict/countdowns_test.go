@@ -124,6 +124,8 @@ func TestWhatAProgramChangesCountsLikeAStep(t *testing.T) {
 		{"lifetime: 1s", checkAfter("2s"), sets("b", "max.connection.creation.rate"), false},
 		{"lifetime: 1s", ", " + lowLimit + checkAfter("2s"), sets("b", "max.connection.creation.rate"), false},
 		{"lifetime: 1s", checkAfter("11s"), sets("b", "max.connection.creation.rate"), true},
+		{"lifetime: 1s", ", {config: {b: {max.connection.creation.rate: ''}}}" + checkAfter("2s"), sets("b", "max.connection.creation.rate"), true},
+		{"lifetime: 1s", ", {config: {b: {max.connection.creation.rate: 3}}}" + checkAfter("2s"), sets("b", "max.connection.creation.rate"), false},
 		{producer, checkAfter("2s"), changesQuota(9999, 5000), false},
 		{producer, checkAfter("11s"), changesQuota(9999, 5000), true},
 		{producer, checkAfter("2s"), changesQuota(5000, 5000), true},

@@ -227,7 +227,10 @@ func (log *harmLog) endStep(kind harmKind, g *Group) {
 	s := &log.current[kind]
 	lasts := kind == backlogs && (log.isBehind || g.WasThrottled())
 	if !g.hasRecovered() || lasts {
-		s.outlastsFrom = s.count > 0
+		// A producer may give up no further record, so the wait in which it lost the first must expect them.
+		if isLossInWait := kind == losses && s.count > 0 && s.from.For > 0; !isLossInWait {
+			s.outlastsFrom = s.count > 0
+		}
 		return
 	}
 	log.ended[kind] = log.unexpected(kind)
@@ -267,7 +270,7 @@ func (l *Ledger) unexpectedHarm(g *Group) []string {
 			remedies = append(remedies, l.expectEpisode(s, name+"."+string(metric)))
 		}
 		first := episodes[0].from
-		lines = append(lines, fmt.Sprintf("group %s had %s, the first in step %d (line %d) and the last with %s, "+
+		lines = append(lines, fmt.Sprintf("group %s had %s, the first in step %d (line %d) and the last with %q, "+
 			"and no condition expects that; assert {%[1]s.%[6]s: 0} in step %[3]d to fail on it, or to expect it, %[7]s",
 			name, textfmt.Plural(count, noun), first.Number, first.At.Line, report.Clean(episodes[len(episodes)-1].lastError),
 			metric, strings.Join(remedies, ", and ")))
