@@ -510,7 +510,7 @@ func (b *Broker) Serve(ctx context.Context) error {
 		b.log.InfoContext(ctx, "shutting down")
 	case <-b.panics.Failed():
 		fatalErr = b.panics.Err()
-		b.log.ErrorContext(ctx, "shutting down: state may be inconsistent after a panic", slog.Any("error", fatalErr))
+		b.log.ErrorContext(ctx, "shutting down after a fatal error", slog.Any("error", fatalErr))
 	case <-b.meta.Failed():
 		fatalErr = fmt.Errorf("metadata: %w", b.meta.Err())
 		b.log.ErrorContext(ctx, "shutting down: cannot follow the metadata log", slog.Any("error", fatalErr))

@@ -36,6 +36,7 @@ sampled=(
 	sizing/AProposalHoldsUnderTwiceTheClientsAndARestart
 	sizing/ThreeTimesTheProposalFillsTheHeap
 	sizing/KafkaStaysUpUnderTheProposalForDrawnBrokers
+	storage/WhatIsAcknowledgedSurvivesAFullDisk
 )
 for test in "${sampled[@]}"; do
 	scripts/test-selected.sh -count=1 -timeout 0 -v -run "^Test${test#*/}\$" "./e2e/${test%/*}" || status=1

@@ -59,7 +59,7 @@ func (b *kfakeBackend) recordFailure(cause error) bool {
 // announceFailure closes all connections, and tells the engine's owner to shut down.
 func (b *kfakeBackend) announceFailure() {
 	err := b.writeFailure()
-	b.log.Error("stopping after a failed write: free disk space or repair the disk, then start again",
+	b.log.Error("stopping after a failed write: free disk space, raise ulimit -n or repair the disk, then start again",
 		slog.Any("error", err))
 	for _, conn := range b.openConns() {
 		conn.closeWithError(link.ErrClosed)
