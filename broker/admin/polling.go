@@ -35,6 +35,8 @@ func Dialer(dial func(ctx context.Context, network, address string) (net.Conn, e
 // Without these options, kgo closes a connection that is idle for 30 seconds, and its periodic metadata refresh, which
 // cannot be turned off, connects to each broker and bootstrap server in turn. With them, kgo's own requests use only
 // open connections, so the kgo client is not suitable for producing, consuming or kadm.
+//
+//nolint:contextcheck,nolintlint // the context belongs to the client, which outlives any call
 func Polling(interval time.Duration) []kgo.Opt {
 	const margin, longestAllowed = 30 * time.Second, 15 * time.Minute
 	return []kgo.Opt{

@@ -25,7 +25,7 @@ func newSmallMachine(t *testing.T) smallMachine {
 	memory := newMemoryCgroup(t, 1024)
 	m := smallMachine{memory, memory.dir}
 	if own := regexp.MustCompile(`:pids:(.*)`).FindStringSubmatch(harness.ReadFile(t, "/proc/self/cgroup")); own != nil {
-		m.pids = filepath.Join("/sys/fs/cgroup/pids", own[1], filepath.Base(memory.dir)) // cgroup v1 mounts it apart
+		m.pids = "/sys/fs/cgroup/pids" + filepath.Join(own[1], filepath.Base(memory.dir)) // cgroup v1 mounts it apart
 		if err := os.Mkdir(m.pids, 0o755); err != nil {
 			t.Skipf("needs a cgroup with a limit on processes: %v", err)
 		}

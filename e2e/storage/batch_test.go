@@ -63,9 +63,9 @@ func encodeBatch(h batchHeader, codec kgo.CompressionCodec, records []record) []
 	return raw
 }
 
-func produceRequest(version int16, transactionalID *string, topic string, partition int32, batch []byte) *kmsg.ProduceRequest {
+func produceRequest(transactionalID *string, topic string, partition int32, batch []byte) *kmsg.ProduceRequest {
 	return &kmsg.ProduceRequest{
-		Version: version, TransactionID: transactionalID, Acks: -1, TimeoutMillis: 60_000,
+		Version: 12, TransactionID: transactionalID, Acks: -1, TimeoutMillis: 60_000,
 		Topics: []kmsg.ProduceRequestTopic{{
 			Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}},
 		}},

@@ -157,7 +157,7 @@ func (d *diskTest) readKeys(topic string, partition int32, offset int64) (keys [
 // appendSmallBatches writes count batches to partition 0, with room on the disk.
 func (d *diskTest) appendSmallBatches(topic string, count int) {
 	for range count {
-		d.call(produceRequest(12, nil, topic, 0, encodeBatch(noProducer, kgo.NoCompression(), []record{{timestamp: time.Now().UnixMilli()}})))
+		d.call(produceRequest(nil, topic, 0, encodeBatch(noProducer, kgo.NoCompression(), []record{{timestamp: time.Now().UnixMilli()}})))
 	}
 }
 
@@ -166,7 +166,7 @@ func (d *diskTest) produceRecords() {
 	topic := d.newTopic()
 	d.appendSmallBatches(topic, harness.Pick(d.random, 0, 1, os.Getpagesize()/indexEntrySize))
 	key, batch := d.newBatch(noProducer)
-	offset := d.mustWrite(produceRequest(12, nil, topic, 0, batch)).(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset
+	offset := d.mustWrite(produceRequest(nil, topic, 0, batch)).(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset
 	d.expect("records of "+topic, []string{key}, func() any { return d.readKeys(topic, 0, offset) })
 }
 
@@ -176,7 +176,7 @@ func (d *diskTest) produceIdempotently() {
 	var keys []string
 	for h.sequence = range int32(3) {
 		key, batch := d.newBatch(h)
-		d.mustWrite(produceRequest(12, nil, topic, 0, batch))
+		d.mustWrite(produceRequest(nil, topic, 0, batch))
 		keys = append(keys, key)
 	}
 	d.expect("records of "+topic, keys, func() any { return d.readKeys(topic, 0, 0) })
@@ -250,7 +250,7 @@ func (d *diskTest) transact(tested transactionStep) {
 	for partition := range int32(len(keys)) {
 		key, batch := d.newBatch(batchHeader{producerID: producer.ProducerID, epoch: producer.ProducerEpoch, transactional: true})
 		keys[partition] = []string{key}
-		send(transactionalRecords, produceRequest(12, &id, topic, partition, batch))
+		send(transactionalRecords, produceRequest(&id, topic, partition, batch))
 	}
 	send(transactionalOffsets, &kmsg.TxnOffsetCommitRequest{
 		Version: 5, TransactionalID: id, Group: group, ProducerID: producer.ProducerID, ProducerEpoch: producer.ProducerEpoch, Generation: -1,

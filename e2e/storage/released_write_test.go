@@ -134,7 +134,7 @@ func (s *stored) produce(transactionalID *string, h batchHeader, topic string, p
 	for _, v := range values {
 		records = append(records, record{value: []byte(v), timestamp: time.Now().UnixMilli()})
 	}
-	req := produceRequest(12, transactionalID, topic, partition, encodeBatch(h, kgo.GzipCompression(), records))
+	req := produceRequest(transactionalID, topic, partition, encodeBatch(h, kgo.GzipCompression(), records))
 	result := s.request(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 	s.must(kerr.ErrorForCode(result.ErrorCode))
 	return result.BaseOffset

@@ -203,7 +203,7 @@ func (b *kfakeBackend) Close() error {
 	if err = cmp.Or(b.writeFailure(), err); err != nil && !hadFailed {
 		return fmt.Errorf("save the engine's state: %w", err)
 	}
-	return nil
+	return nil //nolint:nilerr // an earlier failure was reported when it stopped the engine
 }
 
 // Logf forwards one of kfake's log messages to slog, and keeps the text of an error. It halts kfake if the message

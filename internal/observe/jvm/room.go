@@ -39,7 +39,7 @@ func CheckRoom(pid int) error {
 func checkHeap(pid int) error {
 	file, err := openCounters(pid)
 	if err != nil {
-		return nil //nolint:nilerr // a JVM need not share its counters
+		return nil // a JVM need not share its counters
 	}
 	defer file.Close() //nolint:errcheck // only read
 

@@ -100,7 +100,8 @@ func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	if err = d.dropDamagedEntries(log); err != nil {
+	err = d.dropDamagedEntries(log)
+	if err != nil {
 		return err
 	}
 	_, cleanFileErr := os.Stat(d.file(cleanFile))
