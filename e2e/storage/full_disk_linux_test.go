@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -200,6 +201,11 @@ func (d *diskTest) write(req kmsg.Request, accepted ...*kerr.Error) (kmsg.Respon
 			return resp, nil
 		}
 		d.failures++
+		// The broker would hold a retry for the next engine. After that attempt was given up, it could still be
+		// applied behind the acknowledged one.
+		if d.mode == shared {
+			kit.WaitFor(5*time.Second, func() bool { return !d.store.running() })
+		}
 	}
 	return d.request(req, accepted...)
 }
