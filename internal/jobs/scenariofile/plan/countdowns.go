@@ -132,7 +132,8 @@ func (p *Plan) sessionEnd(before, now *State, c *topology.Clients) Countdown {
 		session := p.Applied(now, broker, c, SessionConfig).Duration()
 		isNew := session != p.Applied(before, broker, c, SessionConfig).Duration()
 		isReached := c.Lifetime == 0 || c.Lifetime > session
-		if isNew && isReached && session <= longestCountdown && session > longest.After {
+		mustBeOutlasted := isNew && isReached && session <= longestCountdown
+		if mustBeOutlasted && session > longest.After {
 			longest = Countdown{Kind: SessionEnd, After: session}
 		}
 	}
