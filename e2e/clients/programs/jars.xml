@@ -6,6 +6,7 @@
   <version>1</version>
   <build><directory>../../../build/clients/jars</directory><plugins><plugin>
     <artifactId>maven-dependency-plugin</artifactId>
+    <version>3.11.0</version>
     <configuration><outputDirectory>${project.build.directory}</outputDirectory><artifactItems>
       <item><groupId>org.apache.kafka</groupId><artifactId>kafka-streams</artifactId><version>4.4.0</version></item>
       <item><groupId>org.apache.kafka</groupId><artifactId>kafka-streams</artifactId><version>4.0.0</version></item>

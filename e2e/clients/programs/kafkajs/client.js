@@ -3,6 +3,7 @@
 
 const crypto = require('crypto')
 const fs = require('fs')
+const zlib = require('zlib')
 const {
   Kafka, logLevel, CompressionTypes, CompressionCodecs, AclResourceTypes, AclOperationTypes, AclPermissionTypes,
   ResourcePatternTypes, ConfigResourceTypes,
@@ -81,14 +82,9 @@ function registerCodecs () {
     const lz4 = require('lz4-napi')
     return { compress: encoder => lz4.compressFrame(encoder.buffer), decompress: buffer => lz4.decompressFrame(buffer) }
   }
-  CompressionCodecs[CompressionTypes.ZSTD] = () => {
-    // Its simple form reads no frames that don't say how long their content is.
-    const streaming = new Promise(resolve => require('zstd-codec').ZstdCodec.run(zstd => resolve(new zstd.Streaming())))
-    return {
-      compress: async encoder => Buffer.from((await streaming).compress(encoder.buffer)),
-      decompress: async buffer => Buffer.from((await streaming).decompress(buffer)),
-    }
-  }
+  CompressionCodecs[CompressionTypes.ZSTD] = () => ({
+    compress: encoder => zlib.zstdCompressSync(encoder.buffer), decompress: buffer => zlib.zstdDecompressSync(buffer),
+  })
 }
 
 function codec (job) {
