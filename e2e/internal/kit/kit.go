@@ -1,5 +1,5 @@
 // Package kit has the helpers that the black-box tests share: certificates, free ports, process logs and polling. Like
-// those tests, it imports no brokerlab code.
+// those tests, it imports no product code.
 package kit
 
 import (

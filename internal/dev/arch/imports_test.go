@@ -58,7 +58,7 @@ func narrowerRules() map[string][]string {
 func mayImport(f sourceFile, dir string) bool {
 	if isUnder(dir, "internal/dev") && !isUnder(f.dir, "internal/dev") {
 		isUnitTest := f.isTest && !isUnder(f.dir, "e2e")
-		servesGoTests := f.dir == "scenarios/stage" || f.dir == "scenarios/labtest"
+		servesGoTests := f.dir == "scenarios/stage" || f.dir == "scenarios/labtest" || f.dir == "e2e/internal/kit"
 		buildsTheBinary := servesGoTests && dir == "internal/dev/testenv/testbinary"
 		return isUnitTest || buildsTheBinary
 	}
@@ -121,6 +121,8 @@ func TestImportsAgainstTheLayersAreRefused(t *testing.T) {
 		{"netlab", "bpf/sockacct", false},
 		{"bpf/sockacct", "internal/base/wait", false},
 		{"e2e", "broker/admin", false},
+		{"e2e/internal/kit", "internal/dev/testenv/testbinary", true},
+		{"e2e/internal/kit", "internal/dev/testenv", false},
 		{"internal/dev/testenv/testbinary", "internal/webui", false},
 		{"cmd/brokerlab", "internal/dev/testenv", false},
 		{"internal/observe/kernel", "internal/observe/target", false},

@@ -8,11 +8,11 @@ import (
 	"testing"
 )
 
-// Each builder is copied into a small module with brokerlab's name, whose command is quick to build.
+// Each helper is copied into a small module with brokerlab's name, whose command is quick to build.
 func TestAChangedBinaryDiscardsCachedTestResults(t *testing.T) {
 	for name, files := range map[string][]string{
 		"testenv": {"internal/dev/testenv/binary.go", "internal/dev/testenv/testbinary/testbinary.go"},
-		"kit":     {"e2e/internal/kit/binary.go"},
+		"kit":     {"e2e/internal/kit/binary.go", "internal/dev/testenv/testbinary/testbinary.go"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir() // the module is in root/m

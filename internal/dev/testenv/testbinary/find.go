@@ -14,9 +14,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/selfstart"
 )
 
-// variable is the environment variable with the path of a brokerlab binary.
-const variable = "BROKERLAB_BINARY"
-
 // built caches the result of the build in [Find].
 var built struct { //nolint:gochecknoglobals // one build per test process
 	once sync.Once
@@ -43,7 +40,7 @@ func Find(ctx context.Context) (string, error) {
 			fmt.Fprintf(os.Stderr, "building brokerlab, which can take minutes the first time (or set %s)\n", variable)
 		})
 		defer notice.Stop()
-		built.path, built.err = Build(ctx)
+		built.path, built.err = build(ctx)
 	})
 	return built.path, built.err
 }

@@ -1,6 +1,5 @@
 // Package testbinary builds brokerlab for tests, and keeps `go test` from reusing a result after brokerlab or an
-// input of its lab has changed. It serves testenv.Binary, stage.Binary and labtest.
-// e2e/internal/kit has a copy, because it imports no brokerlab code.
+// input of its lab has changed. It serves testenv.Binary, kit.Binary, stage.Binary and labtest.
 package testbinary
 
 import (
@@ -10,8 +9,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 )
+
+// variable is the environment variable with the path of a brokerlab binary.
+const variable = "BROKERLAB_BINARY"
 
 // mainPackage is an import path, so that a test in another module builds the version that its go.mod requires.
 const mainPackage = "github.com/brokerlab/brokerlab/cmd/brokerlab"
@@ -28,9 +31,25 @@ const sourcesTemplate = `{{if and .Module (or .Module.Main .Module.Replace)}}{{.
 const remedies = "Either set BROKERLAB_BINARY to the path of a brokerlab binary, or run the test with Go in a module that " +
 	"has it as a tool:\n  go mod edit -tool " + mainPackage + " && go mod tidy"
 
-// Build returns the path of a brokerlab in Go's build cache, and calls [Watch] for its sources. It compiles and links
+// UnderTest returns the absolute path of the brokerlab that this module's own tests run. That is BROKERLAB_BINARY if it
+// is set. Otherwise the first call builds brokerlab without cgo, as it is released. When the binary or its sources
+// change, `go test` runs the package again. Do not call UnderTest before m.Run, where `go test` would not notice it.
+func UnderTest() (string, error) {
+	path := os.Getenv(variable)
+	if path == "" {
+		return buildWithoutCgo()
+	}
+	Watch(path)
+	return filepath.Abs(path)
+}
+
+var buildWithoutCgo = sync.OnceValues(func() (string, error) { //nolint:gochecknoglobals // one build per test process
+	return build(context.Background(), "CGO_ENABLED=0")
+})
+
+// build returns the path of a brokerlab in Go's build cache, and calls [Watch] for its sources. It compiles and links
 // only if they have changed. env holds additional variables for the go command.
-func Build(ctx context.Context, env ...string) (string, error) {
+func build(ctx context.Context, env ...string) (string, error) {
 	goCommand := func(args ...string) (string, error) {
 		var stderr strings.Builder
 		cmd := exec.CommandContext(ctx, "go", args...) //nolint:gosec // the arguments are constants

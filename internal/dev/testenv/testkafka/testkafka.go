@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/dev/testenv/testbinary"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 )
 
@@ -21,12 +22,17 @@ import (
 // them can take a port on Host before Kafka binds it.
 const Host = "127.0.0.2"
 
-// Need returns the home of a Kafka version. It skips tb if that version or Java is not installed.
+// Need returns the home of a Kafka version. It skips tb if that version or Java is not installed. When either
+// changes, `go test` runs the package again.
 func Need(tb testing.TB, version string) kafkahome.Home {
 	tb.Helper()
 	home, err := kafkahome.Find(version)
 	if err = errors.Join(err, kafkahome.CheckJava()); err != nil {
 		tb.Skip("missing dependency:", err)
+	}
+	testbinary.Watch(filepath.Join(home.Folder, "libs"))
+	if java, lookErr := exec.LookPath(kafkahome.Program("java", os.Getenv)); lookErr == nil {
+		testbinary.Watch(java)
 	}
 	return home
 }
