@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -58,11 +57,11 @@ func startAlterableBroker(t *testing.T) (*broker.Broker, *strings.Replacer) {
 	}
 	t.Cleanup(func() { _ = takenSocket.Close() })
 	b := start(t, loadConfig(t, alterableProperties(storeDir, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0")))
-	free := freePort(t)
+	free := testenv.FreePort(t)
 	port := func(listener string) string { return strconv.Itoa(int(b.Addr(listener).Port())) }
 	return b, strings.NewReplacer(
 		"$PLAINTEXT", port("PLAINTEXT"), "$CONTROLLER", "19311", "$SECURE", port("SECURE"), "$INTERNAL", port("INTERNAL"),
-		"$FREE", strconv.Itoa(int(free)), "$TAKEN", strconv.Itoa(takenSocket.Addr().(*net.TCPAddr).Port), "$STORES", storeDir)
+		"$FREE", strconv.Itoa(free), "$TAKEN", strconv.Itoa(takenSocket.Addr().(*net.TCPAddr).Port), "$STORES", storeDir)
 }
 
 func alterableProperties(stores, plain, secure, internal string) string {
@@ -95,29 +94,6 @@ func writePEMStores(t *testing.T, path, commonName string, dnsNames []string) {
 			t.Fatal(err)
 		}
 	}
-}
-
-// freePort returns a port on which a broker can listen. A socket stays bound to it without listening, so that the
-// kernel gives the port to no other test.
-func freePort(t *testing.T) uint16 {
-	t.Helper()
-	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	syscall.CloseOnExec(socket)
-	t.Cleanup(func() { _ = syscall.Close(socket) })
-	if err = syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err != nil {
-		t.Fatal(err)
-	}
-	if err = syscall.Bind(socket, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
-		t.Fatal(err)
-	}
-	bound, err := syscall.Getsockname(socket)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return uint16(bound.(*syscall.SockaddrInet4).Port)
 }
 
 // alterConfigOp converts an operation from a JSON test file, which is either its number or its name.

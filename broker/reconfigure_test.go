@@ -357,7 +357,7 @@ func TestAlteredConfigsSurviveKill9(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	port := freePort(t)
+	port := testenv.FreePort(t)
 	r := dial(t, seed)
 	mustAlter(r, "", map[string]*string{"num.io.threads": new("6"), "max.connections": new("1000")})
 	mustAlter(r, "1", map[string]*string{
@@ -369,7 +369,7 @@ func TestAlteredConfigsSurviveKill9(t *testing.T) {
 	first.kill()
 
 	startChild(t, dir)
-	again := dial(t, netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port))
+	again := dial(t, netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), uint16(port)))
 	if after := formatDynamicConfigs(again); after != before {
 		t.Errorf("after kill -9 the configs are\n%s\nwant\n%s", after, before)
 	}
@@ -390,7 +390,7 @@ func TestBrokerStartsIfPortOfStoredListenerIsTaken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	port := freePort(t)
+	port := testenv.FreePort(t)
 	mustAlter(dial(t, seed), "1", map[string]*string{
 		"listener.security.protocol.map": new("PLAINTEXT:PLAINTEXT,ADDED:PLAINTEXT"),
 		"listeners":                      new(fmt.Sprintf("PLAINTEXT://127.0.0.1:0,ADDED://127.0.0.1:%d", port)),
@@ -412,7 +412,7 @@ func TestValidatedOrFailedListenerChangeLeavesNoSocket(t *testing.T) {
 	t.Parallel()
 	b := startReconfigurableBroker(t, "")
 	r := dial(t, b.Addr("PLAINTEXT"))
-	port := freePort(t)
+	port := testenv.FreePort(t)
 	value := fmt.Sprintf("PLAINTEXT://127.0.0.1:0,ADDED://127.0.0.1:%d", port)
 	const legacy, validateOnly = false, true
 	setListeners := func(add func(string, kmsg.IncrementalAlterConfigOp, *string)) {

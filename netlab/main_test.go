@@ -154,14 +154,4 @@ func wantNoLeaks(tb testing.TB, name string) {
 	}
 }
 
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
-}
-
 func itoa(i int) string { return strconv.Itoa(i) }

@@ -292,7 +292,7 @@ func TestNodesStopStartAndRestart(t *testing.T) {
 
 func TestExposedPortIsForwardedToTheNode(t *testing.T) {
 	t.Parallel()
-	port := freePort(t)
+	port := testenv.FreePort(t)
 	lab := startLab(t, "nodes: {web: {kind: exec, SERVE \""+itoa(port)+"\"], expose: ["+itoa(port)+"]}}", Options{})
 	c, err := net.Dial("tcp", "127.0.0.1:"+itoa(port))
 	if err != nil {
@@ -329,7 +329,7 @@ func TestExposedPortIsForwardedToTheNode(t *testing.T) {
 
 func TestExposedPortOfANodeWithIPv6Only(t *testing.T) {
 	t.Parallel()
-	p := freePort(t)
+	p := testenv.FreePort(t)
 	startLab(t, "nodes: {web: {kind: exec, addresses: 'fd00:9::1', SERVE \""+itoa(p)+"\"], expose: ["+itoa(p)+"]}}", Options{})
 	c, err := net.Dial("tcp", "127.0.0.1:"+itoa(p))
 	if err != nil {
@@ -343,7 +343,7 @@ func TestExposedPortOfANodeWithIPv6Only(t *testing.T) {
 
 func TestAClientCanHaveTheUsualAddressOfTheRouter(t *testing.T) {
 	t.Parallel()
-	port := itoa(freePort(t))
+	port := itoa(testenv.FreePort(t))
 	lab := startLab(t, "subnets: {apps: {cidr: 'fd00:6c61:62:ffff::/64'}}\n"+
 		"nodes: {web: {kind: exec, addresses: 'fd00:9::1', SERVE \""+port+"\"], expose: ["+port+"]}}", Options{})
 	subnet, err := lab.Subnet("apps")
@@ -372,7 +372,7 @@ func TestAClientCanHaveTheUsualAddressOfTheRouter(t *testing.T) {
 
 func TestExposedPortOfAStoppedNodeEndsConnections(t *testing.T) {
 	t.Parallel()
-	port := freePort(t)
+	port := testenv.FreePort(t)
 	lab := startLab(t, "nodes: {web: {kind: exec, SERVE \""+itoa(port)+"\"], expose: ["+itoa(port)+"]}}", Options{})
 	c, err := net.Dial("tcp", "127.0.0.1:"+itoa(port))
 	if err != nil {

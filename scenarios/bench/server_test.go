@@ -40,7 +40,7 @@ func startBroker(b *testing.B, protocol string, extraProperties ...string) *serv
 	b.Helper()
 	s := &server{dir: b.TempDir()}
 	store := s.makeCertificate(b)
-	s.addr = freeAddr(b)
+	s.addr = netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), uint16(testenv.FreePort(b)))
 	properties := strings.Join(append([]string{
 		"node.id=1",
 		fmt.Sprintf("listeners=%s://%s", protocol, s.addr),
@@ -224,17 +224,6 @@ func (s *server) makeCertificate(b *testing.B) (store string) {
 	c := newCertificate(b, tlsparams.DefaultKeyType)
 	s.ca = c.ca
 	return c.store
-}
-
-// freeAddr returns an address on 127.0.0.1 that nothing listens on.
-func freeAddr(b *testing.B) netip.AddrPort {
-	b.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).AddrPort()
 }
 
 func tail(s string, n int) string { return s[max(0, len(s)-n):] }

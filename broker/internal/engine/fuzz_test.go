@@ -16,6 +16,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // FuzzNoRequestEndsTheEngine sends well-formed requests with random content, for every supported API and version. kfake
@@ -34,6 +35,7 @@ func FuzzNoRequestEndsTheEngine(f *testing.F) {
 // FuzzAnEngineOpensAgain sends random requests to an engine with a data directory. The engine must then open again with
 // the same topics, both after a clean stop and from the files that a kill would leave.
 func FuzzAnEngineOpensAgain(f *testing.F) {
+	testenv.SkipUnderRace(f, "it computes much")
 	for seed := range uint64(30) {
 		f.Add(seed, uint8(250))
 	}

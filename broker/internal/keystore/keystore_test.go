@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 const password = "changeit"
@@ -393,6 +394,7 @@ func TestAServerConfigReportsAllProblems(t *testing.T) {
 
 // The stores are created during the test by the keytool that is installed on this machine.
 func TestStoresCreatedByInstalledKeytoolLoad(t *testing.T) {
+	testenv.SkipUnderRace(t, "it waits for a Java program")
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts several JVMs")

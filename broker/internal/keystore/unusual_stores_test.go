@@ -17,6 +17,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // unusualPath returns the path of a file in testdata/unusual.
@@ -237,6 +238,7 @@ func runConversionHint(t *testing.T, dir string, refusal error, passwords ...str
 }
 
 func TestConversionHintConvertsTheStore(t *testing.T) {
+	testenv.SkipUnderRace(t, "it waits for a Java program")
 	t.Parallel()
 	for _, c := range []struct {
 		file      string
@@ -280,6 +282,7 @@ func TestConversionHintConvertsTheStore(t *testing.T) {
 }
 
 func TestConversionHintConvertsAnInlineKey(t *testing.T) {
+	testenv.SkipUnderRace(t, "it waits for a Java program")
 	t.Parallel()
 	dir := t.TempDir()
 	s := keystore.Store{Type: "PEM", Key: readTestdata(t, "key-oldstyle.pem"), Chain: readTestdata(t, "chain.pem"), KeyPassword: "secret2"}

@@ -119,7 +119,7 @@ func TestNoSlotIsLeftAfterAStormOfEverything(t *testing.T) {
 	}
 	s := startServer(t, &echoHandler{onOpen: checkSlotTLS}, Listener{Threads: 2, IdleTimeout: 500 * time.Millisecond}, withLimits(c))
 	secure := keys.tlsListener()
-	secure.Name, secure.Host, secure.Port = "SECURE", "127.0.0.1", freePort(t)
+	secure.Name, secure.Host, secure.Port = "SECURE", "127.0.0.1", testenv.FreePort(t)
 	plain := secure
 	plain.Protocol, plain.TLS = Plaintext, nil
 	changing := s.addListener(t, secure)
@@ -199,15 +199,4 @@ func misbehave(conn *net.TCPConn, keys *pki, hello []byte) {
 		_, _ = secured.Read(make([]byte, 100))
 		_ = secured.Close()
 	}
-}
-
-// freePort returns a port that is currently unused.
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().(*net.TCPAddr).Port
 }

@@ -1,5 +1,5 @@
 // Package testenv has helpers for tests. They skip a test that lacks root or enough file descriptors, detect leaked
-// descriptors, and poll for a condition.
+// descriptors, reserve ports, and poll for a condition.
 package testenv
 
 import (
@@ -25,6 +25,15 @@ func Long(tb testing.TB, reason string) {
 	tb.Helper()
 	if os.Getenv("BROKERLAB_LONG") != "1" {
 		tb.Skipf("long test (%s): run make test-long, or set BROKERLAB_LONG=1", reason)
+	}
+}
+
+// SkipUnderRace skips tb if it was built with the race detector. The reason says why the detector is not worth its time
+// there.
+func SkipUnderRace(tb testing.TB, reason string) {
+	tb.Helper()
+	if Race {
+		tb.Skipf("not with the race detector (%s): make unit runs it", reason)
 	}
 }
 

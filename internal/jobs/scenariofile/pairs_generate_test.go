@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/internal/step/action"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -229,6 +230,7 @@ steps:
 }
 
 func TestTheGeneratedPairsCoverEveryActionAndProperty(t *testing.T) {
+	testenv.SkipUnderRace(t, "it computes much")
 	var actions []string
 	var text strings.Builder
 	for seed := range uint64(len(episodes())) {

@@ -201,6 +201,7 @@ func TestCountersAreReadAsJstatReadsThem(t *testing.T) {
 }
 
 func TestTheLiveHeapHasNoGarbageWhateverTheFlags(t *testing.T) {
+	testenv.SkipUnderRace(t, "it waits for a Java program")
 	start := compile(t)
 	for _, options := range [][]string{
 		{"-XX:+UseG1GC", "-XX:+ExplicitGCInvokesConcurrent"},
@@ -223,6 +224,7 @@ func TestTheLiveHeapHasNoGarbageWhateverTheFlags(t *testing.T) {
 }
 
 func TestTheLiveHeapHasNoDeadObjectsThatACollectorLeavesInPlace(t *testing.T) {
+	testenv.SkipUnderRace(t, "it waits for a Java program")
 	start := compile(t)
 	for _, collector := range []string{"Serial", "Parallel"} {
 		f := start(t, "-XX:+Use"+collector+"GC", "-Xmx512m", "-Xms512m")
@@ -237,6 +239,7 @@ func TestTheLiveHeapHasNoDeadObjectsThatACollectorLeavesInPlace(t *testing.T) {
 }
 
 func TestTheLiveHeapNeedsOnlyOneOfTheTools(t *testing.T) {
+	testenv.SkipUnderRace(t, "it waits for a Java program")
 	f := compile(t)(t)
 	jattach := needProgram(t, "jattach")
 	dir := t.TempDir()

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // The files in testdata are lines of the standard output of Kafka releases, with some long responses shortened.
@@ -280,6 +281,7 @@ func TestDoubtfulLinesAreNamedAndAddNothing(t *testing.T) {
 }
 
 func TestNoRequestIsReadFromACutLineOrTwoJoinedOnes(t *testing.T) {
+	testenv.SkipUnderRace(t, "it only reads and compares files")
 	whole := apache(request(11, client, `{"groupId":"g"}`, `{"members":[{"memberId":"m"}],"errorCode":0}`))
 	// Its client ID would close what is open in a response that is cut off.
 	closing := func(id string) string { return strings.Replace(whole, `"shop"`, quote(id), 1) }
@@ -317,6 +319,7 @@ func TestOnlyATimeWithAZoneIsCalledUTC(t *testing.T) {
 }
 
 func TestUnusableInputIsAnErrorWithItsCause(t *testing.T) {
+	testenv.SkipUnderRace(t, "it only reads and compares files")
 	metadata := func(cluster string) string { return apache(request(3, client, "{}", `{"clusterId":"`+cluster+`"}`)) }
 	var groups strings.Builder
 	for i := range MaxUses {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/dev/browsertest"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/audit"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
@@ -69,6 +70,7 @@ const lookUpScript = `(%s).map(([name, ...values]) => {
 })`
 
 func TestTheFilteredGridAgreesWithTheAuthorizer(t *testing.T) {
+	testenv.SkipUnderRace(t, "it computes much")
 	b := browsertest.Start(t)
 	for seed := range uint64(6) {
 		r := rand.New(rand.NewPCG(seed, 1))

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // writeReadACLs writes a file of READ ACLs on topics, each given as "PERMISSION principal topic host".
@@ -85,6 +87,7 @@ func mirroredTopics() []string {
 }
 
 func TestAMatrixListsTheGrantsAndOneLineForTheRest(t *testing.T) {
+	testenv.SkipUnderRace(t, "it computes much")
 	t.Parallel()
 	matrix := "matrix " + writeReadACLs(t, mirroredTopics()...)
 	want := "User:u5 on TOPIC t105, t5\n  READ, DESCRIBE\n      from every IPv4 address, every IPv6 address\nEverything else is denied to User:u5.\n"

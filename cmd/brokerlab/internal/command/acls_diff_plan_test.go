@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // plannedChange returns an entry of resource_changes. An address is "type.name", optionally in a module, and actions
@@ -47,6 +49,7 @@ func writePlan(t *testing.T, members string, changes ...string) string {
 }
 
 func TestAPlanIsTheSameOnlyIfAllOfItsChangesAreUnderstood(t *testing.T) {
+	testenv.SkipUnderRace(t, "it only reads and compares files")
 	t.Parallel()
 	const none, prod = "null", `module.prod["eu[1]"].kafka_acl.a[0]`
 	read := plannedACL("User:a", "Read")
@@ -144,6 +147,7 @@ func TestAPlanIsTheSameOnlyIfAllOfItsChangesAreUnderstood(t *testing.T) {
 }
 
 func TestAPlanIsCheckedAgainstALog(t *testing.T) {
+	testenv.SkipUnderRace(t, "it only reads and compares files")
 	t.Parallel()
 	read := plannedACL("User:a", "Read")
 	kept := plannedChange("kafka_acl.a", "no-op", read, read)

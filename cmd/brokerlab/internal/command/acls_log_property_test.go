@@ -225,6 +225,7 @@ func checkGeneratedLogs(t *testing.T, from, to uint64) {
 }
 
 func TestDiffAndLintAcceptTheSuggestionForAnyLog(t *testing.T) {
+	testenv.SkipUnderRace(t, "it only reads and compares files")
 	t.Parallel()
 	checkGeneratedLogs(t, 0, uint64(len(aclneeds.Requests())))
 }

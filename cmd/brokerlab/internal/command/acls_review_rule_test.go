@@ -59,6 +59,7 @@ func changedRepository(t *testing.T, base, change string) string {
 }
 
 func TestDiffPassesOnlyIfNothingThatMayBeAppliedHasChanged(t *testing.T) {
+	testenv.SkipUnderRace(t, "it only reads and compares files")
 	t.Parallel()
 	const (
 		plain   = "grant shop orders | put kafka/acls.sh; "
@@ -173,6 +174,7 @@ func TestChangedPropertiesOutsideOfTheReviewedPathDoNotPass(t *testing.T) {
 }
 
 func TestDiffWithALogPassesOnlyAChangeThatTakesNothingFromItsClients(t *testing.T) {
+	testenv.SkipUnderRace(t, "it only reads and compares files")
 	t.Parallel()
 	log := " --log " + writeAuthorizerLog(t, "User:shop Allowed WRITE 10.2.0.1 Topic:LITERAL:orders Produce DefaultAllow")
 	const (
@@ -199,6 +201,7 @@ func TestDiffWithALogPassesOnlyAChangeThatTakesNothingFromItsClients(t *testing.
 }
 
 func TestLintDoesNotPassWhatIsAppliedAndWasNotChecked(t *testing.T) {
+	testenv.SkipUnderRace(t, "it only reads and compares files")
 	t.Parallel()
 	const open = addACL + "--allow-principal User:* --operation All --cluster\n"
 	runsHidden := initService + "    volumes: ['./.docker/acls.sh:/acls.sh']\n    command: [bash, /acls.sh]\n"

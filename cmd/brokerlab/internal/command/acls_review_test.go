@@ -84,6 +84,7 @@ func changedNames(t *testing.T, diff string, status int) (names []string) {
 }
 
 func TestCommandsOfContainersAreReadWithTheirVariables(t *testing.T) {
+	testenv.SkipUnderRace(t, "it only reads and compares files")
 	t.Parallel()
 	const mounted = "    volumes: ['./s.sh:/run.sh:ro']\n"
 	for name, files := range map[string]repository{
@@ -117,6 +118,7 @@ func TestCommandsOfContainersAreReadWithTheirVariables(t *testing.T) {
 }
 
 func TestAChangeThatIsNotUnderstoodIsInconclusive(t *testing.T) {
+	testenv.SkipUnderRace(t, "it only reads and compares files")
 	t.Parallel()
 	otherBroker := strings.Replace(composeBroker, "admin", "OLD", 1)
 	for name, files := range map[string]repository{
@@ -171,6 +173,7 @@ func TestAChangeThatIsNotUnderstoodIsInconclusive(t *testing.T) {
 }
 
 func TestAChangeThatCannotAffectAccessPasses(t *testing.T) {
+	testenv.SkipUnderRace(t, "it only reads and compares files")
 	t.Parallel()
 	files := repository{
 		"README.md":                grantAnn + "OLD\n",
@@ -251,6 +254,7 @@ func TestADeletedGrantComesWithTheCommandThatRemovesIt(t *testing.T) {
 }
 
 func TestLintDoesNotPassWithUnreadFiles(t *testing.T) {
+	testenv.SkipUnderRace(t, "it only reads and compares files")
 	t.Parallel()
 	watching := strings.Replace(strimziCluster, "name: prod", "name: prod, namespace: kafka", 1) + "  entityOperator: {userOperator: {}}\n"
 	userIn := func(namespace string) string {

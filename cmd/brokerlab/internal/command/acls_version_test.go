@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/acls"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/dev/admintest"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 const aclCSVHeader = "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host"
@@ -117,6 +118,7 @@ func TestLintRemarkDoesNotFail(t *testing.T) {
 }
 
 func TestLintTextShowsAFewFindingsOfEachKind(t *testing.T) {
+	testenv.SkipUnderRace(t, "it computes much")
 	t.Parallel()
 	const n = 5000
 	lines := []string{aclCSVHeader}

@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 	"github.com/brokerlab/brokerlab/internal/dev/admintest"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 const pushTime = 1_790_000_000_000
@@ -133,6 +134,7 @@ func TestClientsDiffReportsDifferingKeys(t *testing.T) {
 }
 
 func TestLintDoesNotPassIfTheBrokerDroppedAConfigurationThatMayBeInUse(t *testing.T) {
+	testenv.SkipUnderRace(t, "it only compares exit statuses")
 	t.Parallel()
 	for _, c := range []struct {
 		dropped, connections int32

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/dev/testenv"
 )
 
 // parseOnly runs a command line with a command that does nothing, and returns that command.
@@ -31,6 +32,7 @@ func parseOnly(t *testing.T, path string, flags ...string) (*cobra.Command, erro
 }
 
 func TestNoCommandDropsARepeatedInput(t *testing.T) {
+	testenv.SkipUnderRace(t, "it computes much")
 	t.Parallel()
 	input := regexp.MustCompile(`^(pid|lab|node|node-id|batch|shard|target|brokers|bootstrap-.*|.*config|properties|acls|connections|baseline|principal|listener|client-.*|topic|.*-file)$`)
 	checked := 0

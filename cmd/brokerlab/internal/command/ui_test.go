@@ -60,9 +60,7 @@ func fetchPage(tb testing.TB, url string) string {
 
 func freeAddress(tb testing.TB) string {
 	tb.Helper()
-	l := must(net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}))
-	defer l.Close()
-	return l.Addr().String()
+	return "127.0.0.1:" + strconv.Itoa(testenv.FreePort(tb))
 }
 
 // brokerProcess runs a broker until the test ends or kill is called. It returns when address responds.
