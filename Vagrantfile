@@ -20,10 +20,11 @@ Vagrant.configure("2") do |config|
     provider.vmx["memsize"] = memory.to_s
   end
 
+  # deps.sh installs JDK 25, Maven 3.10 and Node.js 26, and fails if the machine ends up with an older one.
   config.vm.provision "shell", inline: <<~SHELL
     set -e
     apt-get update -qq
-    apt-get install -y -qq make git
+    apt-get install -y -qq make git ca-certificates
     BROKERLAB_DEPS_GO=1 /vagrant/scripts/deps.sh
   SHELL
 end

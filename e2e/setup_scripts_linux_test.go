@@ -50,3 +50,48 @@ func TestALongListOfFailuresIsCutWithoutAnError(t *testing.T) {
 		t.Errorf("failures.sh = %+v, want exit 0 and 150 lines", got)
 	}
 }
+
+func TestAnOlderMavenOrNodeIsNamed(t *testing.T) {
+	t.Parallel()
+	bin := t.TempDir()
+	for _, name := range []string{"awk", "bash", "dirname", "go", "id"} { // without apt-get, deps.sh installs nothing
+		path, err := exec.LookPath(name)
+		harness.Must(t, err)
+		harness.Must(t, os.Symlink(path, filepath.Join(bin, name)))
+	}
+	for _, c := range []struct {
+		maven, node string
+		isOlder     bool
+	}{{"3.9.11", "v24.11.0", true}, {"3.10.0", "v26.0.0", false}, {"4.0.0", "v100.1.0", false}} {
+		for program, version := range map[string]string{"mvn": "Apache Maven " + c.maven, "node": c.node, "npm": "11.0.0"} {
+			harness.Must(t, os.Chmod(harness.WriteFile(t, bin, program, "#!/bin/sh\necho "+version), 0o700))
+		}
+		got := harness.Run(t, "", "env", "PATH="+bin, "CI=", "../scripts/deps.sh")
+		if got.Code != 0 || strings.Contains(got.Stdout, c.maven) != c.isOlder || strings.Contains(got.Stdout, c.node) != c.isOlder {
+			t.Errorf("deps.sh with %+v = %+v, want exit 0, and the versions only if they are older", c, got)
+		}
+	}
+}
+
+func TestAToolIsInstalledOnlyWithItsChecksum(t *testing.T) {
+	t.Parallel()
+	harness.NeedProgram(t, "curl")
+	mirror, prefix := t.TempDir(), t.TempDir()
+	harness.MustRun(t, "", "bash", "-ec", `mkdir "$0/latest-v26.x"; cd "$0/latest-v26.x"
+		for name in node-v26.1.0-linux-{x64,arm64}; do
+			mkdir -p $name/bin; echo $name | tee $name/bin/node >$name/bin/npm; tar -czf $name.tar.gz $name
+		done
+		sha256sum *.tar.gz >SHASUMS256.txt`, mirror)
+	install := func(prefix string) int {
+		return harness.Run(t, "", "env", "NODEJS_ORG_MIRROR=file://"+mirror, "../scripts/install-tool.sh", "node", prefix).Code
+	}
+	if code := install(prefix); code != 0 || !strings.HasPrefix(harness.ReadFile(t, filepath.Join(prefix, "bin", "npm")), "node-v26.1.0") {
+		t.Errorf("install-tool.sh node = exit %d, want 0 and a link to npm", code)
+	}
+	harness.MustRun(t, "", "bash", "-ec", `for file in "$0"/*/*.tar.gz; do echo >>"$file"; done`, mirror)
+	prefix = t.TempDir()
+	code := install(prefix)
+	if files, _ := os.ReadDir(prefix); code != 2 || len(files) > 0 {
+		t.Errorf("install-tool.sh node with a damaged archive = exit %d and %v, want 2 and no files", code, files)
+	}
+}

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Checks Go, then installs the Debian or Ubuntu packages that the tests need and the machine lacks.
+# Checks Go, then installs on Debian or Ubuntu what the tests need and the machine lacks. It requires JDK 25, Maven 3.10 and Node.js 26,
+# or later. It never replaces an older Maven or Node.js, but says how to.
 # usage: deps.sh          for make test; what it cannot install is named, and is a failure only with CI=true
 #        deps.sh go       only checks Go
 #        deps.sh long     also installs or names all that make test-long needs, and exits 2 if something is missing
@@ -24,6 +25,8 @@ check_go() {
 }
 
 has_jdk25() { [[ $(javac -version 2>&1) =~ javac\ ([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge 25 ]; }
+has_maven310() { [[ $(mvn -B -version 2>&1) =~ Apache\ Maven\ (3\.[1-9][0-9]|[4-9])\. ]]; }
+has_node26() { [[ $(node --version 2>&1) =~ ^v([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge 26 ] && command -v npm >/dev/null; }
 
 # has_java RELEASE looks where the long tests look.
 has_java() {
@@ -73,10 +76,8 @@ want gcc gcc libc6-dev # go test -race
 want curl curl
 want openssl openssl
 want ip iproute2
-want mvn maven # downloads Apache Kafka
 want jattach jattach # loads the Java agent into Apache Kafka
-want node nodejs
-want npm npm
+want node libatomic1 # install_tool adds Node.js itself
 want bsdtar libarchive-tools # unpacks the .rpm
 want dot graphviz # the example of lab graph
 want haproxy haproxy # the load balancer examples
@@ -91,28 +92,52 @@ if [ "${1:-}" = long-packages ]; then
 	python3 -m pip --version >/dev/null 2>&1 || missing+=(python3-pip) # installs old releases of kafka-python
 fi
 [ "${BROKERLAB_DEPS_GO:-}" != 1 ] || want go golang-go
-[ ${#missing[@]} -gt 0 ] || exit 0
 
-tier=${1:-}
-# leave_out TEXT ends this script. Only the long tier and the Vagrantfile insist on every package.
+tier=${1:-} status=0
+# leave_out TEXT names something that is missing. Only the long tier, the Vagrantfile and CI insist on everything.
 leave_out() {
-	[ -n "$tier${BROKERLAB_DEPS_GO:-}" ] || exec scripts/not-run.sh "tests that need $1"
+	if [ -z "$tier${BROKERLAB_DEPS_GO:-}" ]; then
+		scripts/not-run.sh "tests that need $1" || status=$?
+		return
+	fi
 	echo "deps: the tests need $1" >&2
-	exit 2
+	status=2
 }
-names=${missing[*]/JDK/a JDK 25 or later}
 
-sudo=()
-[ "$(id -u)" = 0 ] || sudo=(sudo)
-if ! command -v apt-get >/dev/null || ! scripts/as-root.sh --check; then
-	leave_out "these Debian packages (install them yourself: apt-get or root is not available): $names"
-fi
-"${sudo[@]}" apt-get update -qq || true # the packages may be in the sources that did respond
-jdk=default-jdk-headless
-if [[ $(apt-cache policy openjdk-25-jdk-headless) =~ Candidate:\ [0-9] ]]; then jdk=openjdk-25-jdk-headless; fi # the default may be older
-missing=("${missing[@]/JDK/$jdk}")
-[[ $(apt-cache policy chromium) =~ Candidate:\ [0-9] ]] || missing=("${missing[@]/#chromium/chromium-browser}") # Ubuntu's name
-echo "deps: installing ${missing[*]}"
-"${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null ||
-	leave_out "these packages (apt-get failed; make deps tries again): $names"
-has_jdk25 || leave_out "a JDK 25 or later first in PATH (found: $(javac -version 2>&1))"
+can_install() { command -v apt-get >/dev/null && scripts/as-root.sh --check; }
+
+install_packages() {
+	local names=${missing[*]/JDK/a JDK 25 or later} jdk=default-jdk-headless sudo=()
+	if ! can_install; then
+		leave_out "these Debian packages (install them yourself: apt-get or root is not available): $names"
+		return
+	fi
+	[ "$(id -u)" = 0 ] || sudo=(sudo)
+	"${sudo[@]}" apt-get update -qq || true # the packages may be in the sources that did respond
+	if [[ $(apt-cache policy openjdk-25-jdk-headless) =~ Candidate:\ [0-9] ]]; then jdk=openjdk-25-jdk-headless; fi # the default may be older
+	missing=("${missing[@]/JDK/$jdk}")
+	[[ $(apt-cache policy chromium) =~ Candidate:\ [0-9] ]] || missing=("${missing[@]/#chromium/chromium-browser}") # Ubuntu's name
+	echo "deps: installing ${missing[*]}"
+	if ! "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null; then
+		leave_out "these packages (apt-get failed; make deps tries again): $names"
+	elif ! has_jdk25; then
+		leave_out "a JDK 25 or later first in PATH (found: $(javac -version 2>&1))"
+	fi
+}
+
+# install_tool TOOL PROGRAM installs a tool whose program is missing. The check of its version reports a failure.
+install_tool() { command -v "$2" >/dev/null || ! can_install || scripts/install-tool.sh "$1" || true; }
+
+# found PROGRAM FLAG … prints the first line of a program's version.
+found() {
+	local text=none
+	! command -v "$1" >/dev/null || text=$("$@" 2>&1) || true
+	echo "${text%%$'\n'*}"
+}
+
+[ ${#missing[@]} = 0 ] || install_packages
+install_tool maven mvn # downloads Apache Kafka
+install_tool node node
+has_maven310 || leave_out "Maven 3.10 or later first in PATH (found: $(found mvn -B -version)); scripts/install-tool.sh maven installs it"
+has_node26 || leave_out "Node.js 26 or later with npm, first in PATH (found: $(found node --version)); scripts/install-tool.sh node installs it"
+exit $status

@@ -45,13 +45,15 @@ jobs:
         with:
           distribution: temurin
           java-version: 25
-      - uses: actions/setup-python@v6
+      - name: Install Maven 3.10
+        run: scripts/install-tool.sh maven
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       - uses: actions/setup-node@v6
         with:
-          node-version-file: e2e/clients/programs/kafkajs/package.json
-      - uses: actions/setup-go@v6
+          node-version: 26
+      - uses: actions/setup-go@v7
         with:
           go-version-file: go.mod
       - name: Allow user namespaces, for the tests of labs without root
