@@ -2,6 +2,8 @@
 
 GO ?= go
 BIN := bin/brokerlab
+# Named for this make process, because two may build at once.
+NEW_BIN := $(BIN).$(shell echo $$PPID)
 # Releases and the image are built with the Go that runs the tests, unless RELEASE_GO names another, as GOTOOLCHAIN does.
 RELEASE_TOOLCHAIN = $(if $(RELEASE_GO),GOTOOLCHAIN=$(RELEASE_GO))
 PREFIX ?= /usr/local
@@ -16,13 +18,6 @@ export GOFLAGS := $(filter-out $(SETTINGS),$(GOFLAGS) $(if $(GOFLAGS),,$(shell $
 # The compiler and the linter are faster with fewer garbage collections. Tests keep the default.
 FEWER_GCS := GOGC=400 GOMEMLIMIT=3GiB
 RACE := -race -trimpath=false
-# Tests of concurrent packages that measure memory, which the race detector distorts, or that compute much, which it slows tenfold.
-WITHOUT_RACE := ^(TestIdleConnectionsCostLittleMemory|FuzzAnEngineOpensAgain|TestAMatrixCanBeGivenUp|TestLintTextShowsAFewFindingsOfEachKind
-WITHOUT_RACE := $(WITHOUT_RACE)|TestNoCommandDropsARepeatedInput|TestTheGeneratedPairsCover|TestTheFilteredGrid|TestAMatrixListsTheGrants
-# Tests that only read and compare files, or that wait for a Java program.
-WITHOUT_RACE := $(WITHOUT_RACE)|TestDiffAndLintAccept|TestAChangeThat(IsNot|Cannot)|TestDiffPassesOnlyIf|TestDiffWithALogPasses|TestAPlanIs
-WITHOUT_RACE := $(WITHOUT_RACE)|TestCommandsOfContainers|TestLintDoesNotPass|TestUnusableInputIs|TestNoRequestIsReadFromACutLine
-WITHOUT_RACE := $(WITHOUT_RACE)|TestConversionHintConverts|TestStoresCreatedByInstalledKeytool|TestTheLiveHeap)
 # The black-box tests of make jobs: the README, which does each of the three jobs, and the quickest incidents.
 QUICK_INCIDENTS := cidr-deny|expired-certificate|nat-per-ip-limit
 JOB_TESTS := ^TestTheCommandsOfTheGuidesWork$$/^README.md$$|^TestIncidentsPass$$/^($(QUICK_INCIDENTS))$$
@@ -36,14 +31,14 @@ SIDE_BY_SIDE := -p 4
 .DEFAULT_GOAL := help
 .PHONY: help deps kafka kafka-3 client-libraries build install demo test test-more test-long quick lint deadcode vet generate fresh compat compat-baseline compile
 .PHONY: unit race root jobs scenarios peers e2e clients bench bench-kafka bench-front-door docs fuzz soak cross package image release clean FORCE
-.PHONY: long/cross long/fuzz long-deps
+.PHONY: long/cross long/fuzz long-cross long-fuzz long-deps long-runner
 
 help: ## print the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{ line = sprintf("  make %-17s", $$1); n = split($$2, word, " "); \
 		for (i = 1; i <= n; i++) { if (length(line " " word[i]) > 100) { print line; line = sprintf("%24s", "") } line = line " " word[i] } \
 		print line }' $(MAKEFILE_LIST)
 
-deps: ## install the Debian or Ubuntu packages that the tests need, including Java and Maven
+deps: ## on Debian or Ubuntu, install the tools that the tests need, including Java, Maven and Node.js
 	@scripts/deps.sh
 
 kafka: build ## download Apache Kafka with Maven, into build/kafka
@@ -57,10 +52,13 @@ client-libraries: ## install the Python, Node and Java libraries that tests use,
 
 build: $(BIN) ## build bin/brokerlab
 
+# An unchanged binary keeps its time, by which Go's test cache knows it. The copy spares the linker if nothing has changed.
 $(BIN): FORCE
 	@scripts/deps.sh go
 	@mkdir -p bin
-	CGO_ENABLED=0 $(FEWER_GCS) $(GO) build -trimpath -o $@ ./cmd/brokerlab
+	@[ ! -e $@ ] || cp $@ $(NEW_BIN)
+	CGO_ENABLED=0 $(FEWER_GCS) $(GO) build -trimpath -o $(NEW_BIN) ./cmd/brokerlab || { rm -f $(NEW_BIN); exit 1; }
+	@if cmp -s $(NEW_BIN) $@; then rm $(NEW_BIN); else mv $(NEW_BIN) $@; fi
 
 FORCE:
 
@@ -87,36 +85,48 @@ UNTRUSTED := ^\./(broker(/protocol|/internal/(wire|sasl|network))?|internal/kafk
 # The parts of the long tier. .github/workflows/long.yml has a job for each.
 LONG_PARTS := broker cmd internal netlab scenarios e2e e2e/acl e2e/bench e2e/clients e2e/fidelity e2e/gates e2e/incidents
 LONG_PARTS += e2e/lab e2e/scenario e2e/sizing e2e/storage cross fuzz
-LONG_TEST = scripts/as-root.sh env BROKERLAB_LONG=1 BROKERLAB_BINARY="$(CURDIR)/$(BIN)" GO="$(GO)" scripts/test-selected.sh $(SERIAL)
-# A part includes its subdirectories, except e2e, whose subdirectories are parts themselves.
-PART_PACKAGES = $(patsubst ./e2e/...,./e2e,./$*/...)
+# The runner keeps runs from overlapping and ends what they leave behind. With -parts, it leaves out what has passed.
+LONG_RUNNER := bin/longtier
+ALONE = exec env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" GO="$(GO)" $(LONG_RUNNER)
+LONG_TEST = scripts/as-root.sh env BROKERLAB_LONG=1 scripts/test-selected.sh $(SERIAL)
+# Without -run, e2e skips the tests that need an idle machine. With a pattern, e2e/fidelity misses stale differences.
+PART_TEST = env CI=true $(LONG_TEST) -timeout 60m -run ''
 SELECTED_PACKAGES = $(patsubst ./e2e,./e2e/...,$(or $(PKG),./...))
-
-# The whole tier starts only with everything that it needs. Selected tests may need less, and skip for what they lack.
-test-long: ## every part of the long tier, for hours (root); make long/e2e/sizing runs one part; PKG=./e2e or RUN=TestName selects tests, ARGS=-v adds flags
-ifeq ($(PKG)$(value RUN)$(ARGS),)
-	@scripts/deps.sh long
-	@scripts/as-root.sh --keep >/dev/null 2>&1 & $(MAKE) --no-print-directory -k -j1 $(addprefix long/,$(LONG_PARTS))
-else
-	@$(MAKE) --no-print-directory deps build kafka kafka-3 client-libraries
-	@$(COMPILE) $(SELECTED_PACKAGES) >/dev/null
-	@scripts/tool.sh gotestsum >/dev/null
-	@$(LONG_TEST) -timeout 12h -run '$(value RUN)' $(SELECTED_PACKAGES) $(ARGS)
+# A binary that names its commit would change with every commit, and all packages would run again.
+ifneq ($(filter test-long long/%,$(MAKECMDGOALS)),)
+GOFLAGS += -buildvcs=false
 endif
 
-# Without -run, e2e skips the tests that need an idle machine. With a pattern, e2e/fidelity misses stale differences.
+# The whole tier starts only with everything that it needs. Selected tests may need less, and skip for what they lack.
+test-long: long-runner ## every part of the long tier that has not passed yet, for hours (root); make long/e2e/sizing runs one part; PKG=./e2e or RUN=TestName selects tests, ARGS=-v adds flags
+ifeq ($(PKG)$(value RUN)$(ARGS),)
+	@$(ALONE) -- scripts/deps.sh long
+	@$(ALONE) -parts "$(LONG_PARTS)" -- $(PART_TEST)
+else
+	@$(ALONE) -- $(MAKE) --no-print-directory deps build kafka kafka-3 client-libraries
+	@$(ALONE) -- sh -c '$(COMPILE) $(SELECTED_PACKAGES) >/dev/null'
+	@$(ALONE) -- $(LONG_TEST) -timeout 12h -run '$(value RUN)' $(SELECTED_PACKAGES) $(ARGS)
+endif
+
 long/%: long-deps
-	@$(COMPILE) $(PART_PACKAGES) >/dev/null
-	CI=true $(LONG_TEST) -timeout 60m -run '' $(PART_PACKAGES)
+	@$(ALONE) -parts $* -- $(PART_TEST)
 
-long/cross: cross
+long/cross long/fuzz: long/%: long-runner
+	@$(ALONE) -- $(MAKE) --no-print-directory build
+	@$(ALONE) -parts $* -- $(PART_TEST)
 
-long/fuzz:
+long-cross: cross
+
+long-fuzz:
 	@scripts/fuzz.sh "$${FUZZTIME:-2000x}" "$${FUZZ:-$(UNTRUSTED)}"
 
-long-deps:
-	@scripts/deps.sh long-packages
-	@$(MAKE) --no-print-directory build kafka kafka-3 client-libraries
+long-deps: long-runner
+	@$(ALONE) -- scripts/deps.sh long-packages
+	@$(ALONE) -- $(MAKE) --no-print-directory build kafka kafka-3 client-libraries
+
+long-runner:
+	@scripts/deps.sh go
+	@$(GO) build -o $(LONG_RUNNER) ./internal/dev/longtier
 	@scripts/tool.sh gotestsum >/dev/null
 
 quick: build vet ## the two-minute subset: vet and short unit tests
@@ -154,7 +164,7 @@ unit: build ## all unit tests; those that need root run when root runs them
 race: build ## the unit tests of concurrent code, with the race detector
 	@CGO_ENABLED=1 $(COMPILE) $(RACE) $$(scripts/packages.sh race) >/dev/null
 	@CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE" BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \
-		scripts/gotest.sh $(RACE) -skip "$(WITHOUT_RACE)" -- $$(scripts/packages.sh race)
+		scripts/gotest.sh $(RACE) -- $$(scripts/packages.sh race)
 
 root: build ## the unit tests that need root, if make unit ran without it
 	@[ "$$(id -u)" = 0 ] || scripts/as-root.sh --or-skip "make root" env BROKERLAB_BINARY="$(CURDIR)/$(BIN)" \

@@ -48,6 +48,7 @@ for name in $(compgen -e | grep -E '^(PATH|CI|TMPDIR|JAVA_HOME|TEST_RESULTS|CGO_
 done
 started=$(mktemp)
 trap 'rm -f "$started"' EXIT
+trap : INT TERM # an interrupted command has created files too
 status=0
 sudo env "${variables[@]}" "$@" || status=$?
 # The files that root has just created in the tree and the caches belong to the user. Another command may remove some meanwhile.

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Prints the packages of one kind of test: unit; race (the unit tests that also run with the race detector); root (those with tests
 # that need root); scenarios, which are jobs and other-scenarios; or e2e (without the packages of make peers).
+# "long PART …" prints the directories with long tests in those parts of the long tier.
 set -euo pipefail
 
 lab_jobs=(./internal/jobs/bench/connbench ./internal/jobs/acl/reproduce)
@@ -24,7 +25,19 @@ matching() {
 	done
 }
 
+# A part includes its subdirectories, except e2e, whose subdirectories are parts themselves.
+part_packages() {
+	local part patterns=()
+	for part; do
+		if [ "$part" = e2e ]; then patterns+=(./e2e); else patterns+=("./$part/..."); fi
+	done
+	go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "${patterns[@]}"
+}
+
 case "$1" in
+long) # specs have their marks outside test files
+	part_packages "${@:2}" | matching '\b(kit|testenv)\.(Runs)?Long\b|[^"]stage\.Long\b|\bharness\.SeedPlan\b' '*.go' | sed "s|^$(go list -m)|.|"
+	;;
 unit) unit ;;
 race) # the package's code or tests start a goroutine or synchronize
 	{ unit; go list "${lab_jobs[@]}" ./scenarios/stage; } |
