@@ -132,6 +132,7 @@ install_tool() { command -v "$2" >/dev/null || ! can_install || scripts/install-
 found() {
 	local text=none
 	! command -v "$1" >/dev/null || text=$("$@" 2>&1) || true
+	text=${text//$'\e[0m'/} # Debian's Maven prints this even without colours
 	echo "${text%%$'\n'*}"
 }
 
