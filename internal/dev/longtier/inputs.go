@@ -163,7 +163,7 @@ func installed(patterns ...string) string {
 	for _, pattern := range patterns {
 		roots, _ := filepath.Glob(pattern)
 		for _, root := range roots {
-			_ = filepath.WalkDir(root, func(path string, _ fs.DirEntry, _ error) error {
+			_ = filepath.WalkDir(root, func(path string, _ fs.DirEntry, _ error) error { //nolint:gosec // it only lists files
 				if filepath.Base(path) == "__pycache__" { // Python writes it during the tests
 					return fs.SkipDir
 				}

@@ -67,11 +67,11 @@ func (r runner) runPart(ctx context.Context, part string) partResult {
 	}
 	result.jobs = len(jobs)
 	for _, j := range jobs {
-		jobResult, jobErr := r.runJob(ctx, j)
+		pass, jobErr := r.runJob(ctx, j)
 		if ctx.Err() != nil {
 			break
 		}
-		result.add(j.name, jobResult, jobErr)
+		result.add(j.name, pass, jobErr)
 	}
 	if ctx.Err() != nil && result.outcome != failed {
 		result.outcome = interrupted
@@ -102,19 +102,20 @@ func (r runner) runJob(ctx context.Context, j job) (jobResult, error) {
 		r.announce(j, "passed earlier")
 		return jobResult{record: earlier, isEarlier: true}, nil
 	}
-	return r.runWhole(ctx, j, present)
+	return runWhole(ctx, j, present)
 }
 
 func (r runner) announce(j job, text string) { fmt.Fprintf(r.out, "long tier: %s: %s\n", j.name, text) }
 
 // runWhole runs all of a job, and records a pass.
-func (r runner) runWhole(ctx context.Context, j job, present inputs) (jobResult, error) {
+func runWhole(ctx context.Context, j job, present inputs) (jobResult, error) {
 	if err := os.RemoveAll(j.resultFile(".passed")); err != nil {
 		return jobResult{}, err
 	}
 	began := time.Now()
 	tests, status, err := execute(ctx, j)
-	if err = cmp.Or(err, failure(j, tests, status)); err != nil {
+	err = cmp.Or(err, failure(j, tests, status))
+	if err != nil {
 		return jobResult{}, err
 	}
 	return save(ctx, j, record{Inputs: present, Seconds: time.Since(began).Seconds(), Skipped: tests.skipped})
@@ -132,7 +133,7 @@ func (r runner) runSkipped(ctx context.Context, j job, earlier record) (jobResul
 	}
 	if slices.ContainsFunc(earlier.Skipped, func(test string) bool { return !slices.Contains(tests.ended, test) }) {
 		r.announce(j, "running again, because a skipped test cannot be selected")
-		return r.runWhole(ctx, j, earlier.Inputs)
+		return runWhole(ctx, j, earlier.Inputs)
 	}
 	earlier.Skipped = tests.skipped
 	result, err := save(ctx, j, earlier)
@@ -147,12 +148,13 @@ func execute(ctx context.Context, j job, flags ...string) (tests testResults, st
 		return tests, status, cmp.Or(err, ctx.Err())
 	}
 	events := j.resultFile(".events")
-	if err = os.WriteFile(events, nil, 0o600); err != nil {
+	err = os.WriteFile(events, nil, 0o600) // empties the events of the last run
+	if err != nil {
 		return tests, 0, err
 	}
 	status, err = supervise(ctx, slices.Concat(j.command, []string{"--events=" + events, j.pkg}, flags))
-	if err = cmp.Or(err, ctx.Err()); err != nil {
-		return tests, status, err
+	if err != nil || ctx.Err() != nil {
+		return tests, status, cmp.Or(err, ctx.Err())
 	}
 	tests, err = readEvents(events)
 	return tests, status, err
