@@ -4,6 +4,9 @@
 // well on a signal, calls [Catch] after it has read its input. Any other code that would leave something behind calls
 // [Postpone] or [MkdirTemp].
 //
+// While no code waits for a signal, the kernel ends the process, and not Go's handler. That handler runs on one thread
+// while the others go on. Ctrl-C also ends the writer of a pipeline, so they could take a part of the input for all of it.
+//
 // The package touches no signal unless the program has called [Manage], so packages that other programs link can use it.
 package interrupt
 
@@ -24,14 +27,42 @@ var process struct { //nolint:gochecknoglobals // signals apply to the whole pro
 	caught  bool                    // Catch was called
 	holds   int                     // the calls of Postpone that have not been released
 	pending syscall.Signal          // the signal that ends the process after the last release, or 0
+
+	hangupCaught bool                      // NotifyHangup was called
+	handlers     map[syscall.Signal]action // Go's handlers of the signals that the kernel may act on by itself
 }
 
-// Manage gives this package the process's signals. It returns the context that a signal ends after [Catch].
+// endingSignals returns those of SIGINT, SIGTERM and SIGHUP that are not ignored. Go never reports SIGTERM as ignored,
+// so the list is not empty, which would mean all signals to [signal.Notify].
+func endingSignals() []os.Signal {
+	return slices.DeleteFunc([]os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}, signal.Ignored)
+}
+
+// updateActions gives Go's handler the signals that code waits for, and leaves the others to the kernel. The caller
+// must hold process.mu.
+func updateActions() {
+	for number, handler := range process.handlers {
+		isCaught := process.caught
+		if number == syscall.SIGHUP {
+			isCaught = process.hangupCaught
+		}
+		if isCaught || process.holds > 0 {
+			setAction(number, handler)
+		} else {
+			setAction(number, action{})
+		}
+	}
+}
+
+// Manage gives this package the process's signals. It returns the context that a signal ends after [Catch]. Call it
+// once. Afterwards, [signal.Notify] gets SIGINT, SIGTERM and SIGHUP only after [Catch], [NotifyHangup] or in [Shield].
 func Manage() context.Context {
 	process.mu.Lock()
 	defer process.mu.Unlock()
 	ctx, cancel := context.WithCancelCause(context.Background())
 	process.cancel = cancel
+	process.handlers = currentActions(endingSignals())
+	updateActions()
 	return ctx
 }
 
@@ -44,10 +75,23 @@ func Catch() {
 		return
 	}
 	process.caught = true
+	updateActions()
 	cancel := process.cancel
 	received := make(chan os.Signal, 1)
 	signal.Notify(received, syscall.SIGINT, syscall.SIGTERM)
 	go func() { cancel(errors.New((<-received).String() + " signal received")) }()
+}
+
+// NotifyHangup sends SIGHUP to c from now on, unless it is ignored, as under nohup.
+func NotifyHangup(c chan<- os.Signal) {
+	process.mu.Lock()
+	defer process.mu.Unlock()
+	if signal.Ignored(syscall.SIGHUP) {
+		return
+	}
+	process.hangupCaught = true
+	updateActions()
+	signal.Notify(c, syscall.SIGHUP)
 }
 
 // Postpone keeps SIGINT, SIGTERM and SIGHUP from ending the process until release is called. If such a signal has arrived,
@@ -61,12 +105,12 @@ func Postpone() (done <-chan struct{}, release func()) {
 		return ended, sync.OnceFunc(func() { close(ended) })
 	}
 	process.holds++
+	updateActions()
 	received := make(chan os.Signal, 1)
 	if process.pending != 0 {
 		received <- process.pending
 	}
-	// SIGTERM is never reported as ignored, so the list is not empty, which would mean all signals.
-	signal.Notify(received, slices.DeleteFunc([]os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}, signal.Ignored)...)
+	signal.Notify(received, endingSignals()...)
 	var first os.Signal
 	go func() {
 		first = <-received
@@ -110,6 +154,7 @@ func endHold(received os.Signal) {
 	process.mu.Lock()
 	defer process.mu.Unlock()
 	process.holds--
+	updateActions()
 	if number, ok := received.(syscall.Signal); ok {
 		process.pending = number
 	}

@@ -100,6 +100,22 @@ func TestAfterCatchASignalEndsOnlyTheCommandsContext(t *testing.T) {
 	})
 }
 
+func TestAHangupIsStillReportedAfterARelease(t *testing.T) {
+	t.Parallel()
+	if signal.Ignored(syscall.SIGHUP) {
+		t.Skip("the test runs under nohup")
+	}
+	expectChild(t, "hangup", "exit status 0", func() {
+		Manage()
+		hangup := make(chan os.Signal, 1)
+		NotifyHangup(hangup)
+		_, release := Postpone()
+		release()
+		_ = syscall.Kill(os.Getpid(), syscall.SIGHUP)
+		say((<-hangup).String())
+	})
+}
+
 func TestAnotherProgramKeepsItsSignals(t *testing.T) {
 	t.Parallel()
 	expectChild(t, "its own", "exit status 0", func() {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 )
 
 // cleansUp reports whether the command of these arguments builds a lab, keeps a data directory or saves a recording.
@@ -23,9 +24,7 @@ func cleansUp(args []string) bool {
 // ended, because Ginkgo skips the clean-up after a second signal.
 func endOnHangup(ctx context.Context, env cli.Env) cli.Env {
 	hangup := make(chan os.Signal, 1)
-	if !signal.Ignored(syscall.SIGHUP) {
-		signal.Notify(hangup, syscall.SIGHUP)
-	}
+	interrupt.NotifyHangup(hangup)
 	// Sockets raise SIGPIPE too, so the signal itself means nothing. An ignored signal would be inherited by child processes.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	go func() {
