@@ -114,7 +114,7 @@ func WithLog(log *slog.Logger) Option { return func(b *Broker) { b.log = log } }
 // [Broker.Serve] is called. If New fails, it leaves no socket, lock or goroutine behind.
 func New(cfg *Config, opts ...Option) (*Broker, error) {
 	b := &Broker{
-		cfg: cfg, log: slog.New(slog.DiscardHandler), created: time.Now(), incarnation: randomUUID(),
+		cfg: cfg, log: slog.New(slog.DiscardHandler), created: time.Now(), incarnation: metadata.RandomUUID(),
 		startCtx: context.Background(),
 		ready:    make(chan struct{}), stop: make(chan struct{}), stopped: make(chan struct{}),
 	}
@@ -191,7 +191,7 @@ func (b *Broker) openDir(knownClusterID string) (clusterID string, err error) {
 		case b.cfg.Metadata == nil:
 			b.log.Info("no log.dirs and no remote metadata log: ACLs, users, configs and quotas are lost when the broker stops")
 		}
-		return cmp.Or(knownClusterID, randomUUID()), nil
+		return cmp.Or(knownClusterID, metadata.RandomUUID()), nil
 	}
 	if len(b.cfg.LogDirs) > 1 {
 		if orderErr := checkDataIsInFirst(b.cfg.LogDirs); orderErr != nil {

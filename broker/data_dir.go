@@ -2,7 +2,6 @@ package broker
 
 import (
 	"cmp"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,11 +10,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"uuid"
 
 	"github.com/gofrs/flock"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
+	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
 // dataDir is a log directory that this process has locked. A nil *dataDir means that data is kept in memory.
@@ -126,10 +125,10 @@ func (d *dataDir) readOrCreateMeta(nodeID int32) error {
 	stored, err := readMeta(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		if d.clusterID == "" {
-			d.clusterID = randomUUID()
+			d.clusterID = metadata.RandomUUID()
 		}
 		return datadir.WriteFile(file, fmt.Appendf(nil, "#\nversion=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n",
-			d.clusterID, nodeID, randomUUID()))
+			d.clusterID, nodeID, metadata.RandomUUID()))
 	}
 	if err != nil {
 		return err
@@ -161,14 +160,4 @@ func (d *dataDir) unlock() error {
 		return nil
 	}
 	return d.lock.Unlock()
-}
-
-// randomUUID returns a random UUID in Kafka's format: 22 characters of URL-safe base64 that do not start with a dash.
-func randomUUID() string {
-	for {
-		b := uuid.NewV4()
-		if s := base64.RawURLEncoding.EncodeToString(b[:]); !strings.HasPrefix(s, "-") {
-			return s
-		}
-	}
 }

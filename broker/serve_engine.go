@@ -10,6 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/internal/api"
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
+	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 	"github.com/brokerlab/brokerlab/broker/internal/panics"
 )
 
@@ -68,7 +69,7 @@ func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
 		}
 		clusterID = dir.clusterID
 	} else if clusterID == "" {
-		clusterID = randomUUID()
+		clusterID = metadata.RandomUUID()
 	}
 	defer func() { err = errors.Join(err, dir.unlock()) }()
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 	"github.com/brokerlab/brokerlab/broker/internal/panics"
 )
@@ -216,7 +217,7 @@ func (b *kfakeBackend) Logf(level kfake.LogLevel, format string, args ...any) {
 		b.lastError.Store(new(fmt.Sprintf(format, args...)))
 	case kfake.LogLevelWarn:
 		slogLevel = slog.LevelWarn
-		if text := fmt.Sprintf(format, args...); reportsFailedWrite(text) {
+		if text := fmt.Sprintf(format, args...); datadir.ReportsFailedWrite(text) {
 			b.halt(errors.New(text))
 		}
 	default:

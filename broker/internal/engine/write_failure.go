@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
@@ -102,11 +101,4 @@ func (b *kfakeBackend) unlessHalted(f func() error) error {
 	case <-b.halted:
 		return closedBy(b.writeFailure())
 	}
-}
-
-// reportsFailedWrite reports whether a warning of kfake is about a failed change to a file that a start reads.
-func reportsFailedWrite(text string) bool {
-	isWrite := strings.HasPrefix(text, "persist ") || strings.HasPrefix(text, "delete topic ")
-	isUnusedFile := strings.HasPrefix(text, "persist broker configs:") // every start removes that file
-	return isWrite && !isUnusedFile
 }

@@ -35,7 +35,7 @@ func remoteOptions(c *kfake.Cluster, id int32) Options {
 // to 33.
 func newRegistration(id int32) Broker {
 	return Broker{
-		ID: id, Incarnation: newClusterID(), MinLevel: 7, MaxLevel: 33,
+		ID: id, Incarnation: RandomUUID(), MinLevel: 7, MaxLevel: 33,
 		Listeners: []BrokerListener{{Name: "PLAINTEXT", Protocol: "PLAINTEXT", Host: "127.0.0.1", Port: 9000 + id}},
 	}
 }

@@ -9,13 +9,14 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/gofrs/flock"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
 // privateTopic is the topic of a private log, which only this broker uses.
@@ -163,7 +164,7 @@ func (k kfakeLogger) Logf(level kfake.LogLevel, format string, args ...any) {
 	}
 	text := fmt.Sprintf(format, args...)
 	k.log.Warn("metadata log", slog.String("detail", text))
-	if strings.HasPrefix(text, "persist ") {
+	if datadir.ReportsFailedWrite(text) {
 		k.writeErr.CompareAndSwap(nil, new(fmt.Errorf("write to the metadata log: %s", text)))
 	}
 }

@@ -260,7 +260,7 @@ func (s *Store) replay(ctx context.Context) error {
 func (s *Store) bootstrap(ctx context.Context, o Options) error {
 	id := o.ClusterID
 	if id == "" {
-		id = newClusterID()
+		id = RandomUUID()
 	}
 	initialRecords := o.Bootstrap
 	if initialRecords == nil {
@@ -277,9 +277,9 @@ func (s *Store) bootstrap(ctx context.Context, o Options) error {
 	return nil
 }
 
-// newClusterID returns a random ID in Kafka's format: 16 bytes in URL-safe base64, without padding. It never starts
+// RandomUUID returns a random UUID in Kafka's format: 16 bytes in URL-safe base64, without padding. It never starts
 // with a dash, which a command line would take for a flag.
-func newClusterID() string {
+func RandomUUID() string {
 	for {
 		id := uuid.NewV4()
 		if s := base64.RawURLEncoding.EncodeToString(id[:]); s[0] != '-' {
