@@ -22,6 +22,12 @@ func startBenchBroker(b *testing.B, authorizer string) netip.AddrPort {
 	b.Helper()
 	cfg := plainConfig()
 	cfg.Authorizer, cfg.AllowEveryone = authorizer, true
+	return serveForBench(b, cfg)
+}
+
+// serveForBench runs a broker until the benchmark ends, and returns its address.
+func serveForBench(b *testing.B, cfg *broker.Config) netip.AddrPort {
+	b.Helper()
 	server, err := broker.New(cfg, broker.WithLog(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		b.Fatal(err)

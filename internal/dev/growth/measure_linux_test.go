@@ -71,8 +71,8 @@ func measure(tb testing.TB, r row, n int, keep string) (result, error) {
 	return measured, nil
 }
 
-// newWorkspace returns a directory with the programs brokerlab and meter, and the empty directory work. A user other than
-// root can run that brokerlab.
+// newWorkspace returns a directory with the programs brokerlab, meter and send-singly, and the empty directory work.
+// A user other than root can run that brokerlab.
 func newWorkspace(tb testing.TB) string {
 	tb.Helper()
 	dir, err := os.MkdirTemp("", "growth-") //nolint:usetesting // only its owner can enter tb.TempDir
@@ -84,6 +84,7 @@ func newWorkspace(tb testing.TB) string {
 	self, err := os.Executable()
 	must(tb, err)
 	must(tb, os.Symlink(self, filepath.Join(dir, meterName)))
+	must(tb, os.Symlink(self, filepath.Join(dir, senderName)))
 	return dir
 }
 

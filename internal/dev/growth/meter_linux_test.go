@@ -29,13 +29,20 @@ type usage struct {
 }
 
 func TestMain(m *testing.M) {
-	if filepath.Base(os.Args[0]) != meterName {
+	var err error
+	name := filepath.Base(os.Args[0])
+	switch name {
+	case meterName:
+		used, errMeter := meterWithServer(os.Args[2:])
+		text, errJSON := json.Marshal(used)
+		err = errors.Join(errMeter, errJSON, os.WriteFile(os.Args[1], text, 0o600))
+	case senderName:
+		err = sendSingly(os.Args[1:])
+	default:
 		os.Exit(m.Run())
 	}
-	used, err := meterWithServer(os.Args[2:])
-	text, errJSON := json.Marshal(used)
-	if err = errors.Join(err, errJSON, os.WriteFile(os.Args[1], text, 0o600)); err != nil {
-		fmt.Fprintln(os.Stderr, "meter:", err)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, name+":", err)
 		os.Exit(1)
 	}
 }

@@ -57,6 +57,8 @@ const (
 	withoutRoot = "HOME=$PWD setpriv --reuid 65534 --regid 65534 --clear-groups "
 	initOwnLab  = initLab + ` --name "$LAB"`
 	startWorker = `brokerlab fleet worker --bootstrap-server "$BROKER" --topic fleet &`
+	sendAll     = senderName + " CreateTopics IncrementalAlterConfigs DeleteTopics AlterClientQuotas"
+	withLogDirs = `ENGINE="--set log.dirs=../data"`
 )
 
 // liveRows build a lab or use a server. Their output has times, ports and IDs.
@@ -83,6 +85,8 @@ var liveRows = []row{
 		brokerlab lab stop lab.yaml k; brokerlab lab start lab.yaml k; brokerlab lab restart lab.yaml k; brokerlab lab kill lab.yaml k`},
 	{"`broker`, to start and stop", overrides, 500, 0, `
 		brokerlab broker --properties server.properties & await msg=started stderr; kill $!; wait $!`},
+	{"`broker`, admin requests", singleRequests.withSetup(startBroker), 150, 0, sendAll},
+	{"`broker` with `log.dirs`, admin requests", singleRequests.withSetup(withLogDirs).withSetup(startBroker), 150, 0, sendAll},
 	{"`engine`, to start and stop", principals.withSetup(fillEngine), 3000, 0, engine + " & await metadata stdout; kill $!; wait $!"},
 	{"`acls import`, `--list`", principals.withSetup(startBroker), 3000, 0, importACLs + `
 		brokerlab acls --list --bootstrap-server "$BROKER"`},
