@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"sync"
 
@@ -55,8 +56,8 @@ func (e *Engine) chosenReplicas(topicID [16]byte, partition int32) []int32 {
 	return replicas
 }
 
-// saveAssignments adds the chosen replica lists to the stored ones, drops the lists of deleted topics, and writes the
-// file. It does nothing if chosen is empty or the engine has a single node.
+// saveAssignments adds the chosen replica lists to the stored ones, and writes the file. It does nothing if chosen is
+// empty or the engine has a single node.
 func (e *Engine) saveAssignments(chosen replicaListsByTopic) error {
 	if len(e.nodes) == 1 || len(chosen) == 0 {
 		return nil
@@ -64,22 +65,48 @@ func (e *Engine) saveAssignments(chosen replicaListsByTopic) error {
 	assignments := &e.assignments
 	assignments.mu.Lock()
 	defer assignments.mu.Unlock()
-	updated := map[string]replicaLists{}
-	for _, name := range e.topics.allNames() {
-		id, _ := e.topics.id(name)
+	if assignments.topics == nil {
+		assignments.topics = map[string]replicaLists{}
+	}
+	for name, changed := range chosen {
+		id, exists := e.topics.id(name)
+		if !exists {
+			continue
+		}
 		key := hex.EncodeToString(id[:])
 		lists := replicaLists{}
 		maps.Copy(lists, assignments.topics[key])
-		maps.Copy(lists, chosen[name])
-		if len(lists) > 0 {
-			updated[key] = lists
-		}
+		maps.Copy(lists, changed)
+		assignments.topics[key] = lists
 	}
-	if err := e.stopIfWriteFailed(datadir.WriteJSON(assignments.path, updated)); err != nil {
+	if err := e.stopIfWriteFailed(datadir.WriteJSON(assignments.path, assignments.topics)); err != nil {
 		return fmt.Errorf("save replica assignments: %w", err)
 	}
-	assignments.topics = updated
 	return nil
+}
+
+// loadAssignments reads the replica lists from a data directory, without those of deleted topics.
+func (e *Engine) loadAssignments(dir string) error {
+	e.assignments.path = filepath.Join(dir, assignmentsFile)
+	var stored map[string]replicaLists
+	if err := datadir.ReadJSON(e.assignments.path, &stored); err != nil {
+		return fmt.Errorf("read replica assignments: %w", err)
+	}
+	e.assignments.topics = map[string]replicaLists{}
+	for _, name := range e.topics.allNames() {
+		id, _ := e.topics.id(name)
+		if key := hex.EncodeToString(id[:]); stored[key] != nil {
+			e.assignments.topics[key] = stored[key]
+		}
+	}
+	return nil
+}
+
+// forget drops the lists of a deleted topic. They leave the file at its next write.
+func (a *replicaAssignments) forget(topicID [16]byte) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	delete(a.topics, hex.EncodeToString(topicID[:]))
 }
 
 // replicationFactor returns the number of replicas of an existing partition. With several nodes it may block on a call

@@ -123,7 +123,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		maxPartitions:      o.MaxPartitions,
 		separateController: o.NodeID != 0,
 		rules:              embeddedRules(),
-		settings:           settingsCache{changed: make(chan struct{}, 1)},
+		settings:           settingsCache{changed: make(chan struct{}, 1), changedTopics: map[string]bool{}},
 		logStarts:          &datadir.Starts{},
 	}
 	if o.Dir != "" {

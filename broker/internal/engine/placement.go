@@ -2,13 +2,9 @@ package engine
 
 import (
 	"errors"
-	"fmt"
-	"path/filepath"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
 // Kafka's controller assigns the partitions of a new topic to the brokers in turn (StripedReplicaPlacer), and a
@@ -21,9 +17,8 @@ import (
 // Otherwise the epoch could end up lower than in the previous run, and clients would ignore the leader.
 func (e *Engine) placeAllLeaders(dir string) error {
 	if dir != "" {
-		e.assignments.path = filepath.Join(dir, assignmentsFile)
-		if err := datadir.ReadJSON(e.assignments.path, &e.assignments.topics); err != nil {
-			return fmt.Errorf("read replica assignments: %w", err)
+		if err := e.loadAssignments(dir); err != nil {
+			return err
 		}
 	}
 	backend, _ := e.backend.(*kfakeBackend)

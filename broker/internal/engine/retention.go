@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -36,8 +38,10 @@ const (
 type retention struct {
 	engine *Engine
 	log    *slog.Logger
-	warned map[[16]byte]bool                  // the IDs of the compacted topics for which a warning was logged
+	warned map[string][16]byte                // the ID of each compacted topic for which a warning was logged
 	marks  map[datadir.PartitionID]appendMark // each partition's appendMark, as the previous check left it
+
+	missedChanges bool // the last look for compacted topics failed, so the next one covers all topics
 }
 
 // appendMark records that a partition had reached a certain end offset at a certain time, in Unix milliseconds. Earlier
@@ -69,7 +73,7 @@ func checkInterval(values map[string]string) time.Duration {
 // stop it.
 func (e *Engine) startRetention(ctx context.Context, log *slog.Logger) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	r := &retention{engine: e, log: log}
+	r := &retention{engine: e, log: log, warned: map[string][16]byte{}}
 	tick := time.NewTicker(checkInterval(e.configs.get().Merged()))
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -96,28 +100,39 @@ func (e *Engine) startRetention(ctx context.Context, log *slog.Logger) (stop fun
 }
 
 // warnAboutCompactedTopics warns once about each topic with the cleanup policy "compact", because the engine does not
-// compact. It first caches the settings of all topics. It rebuilds r.warned, so that deleted topics are forgotten.
+// compact. It looks only at the topics that have changed, and caches their settings.
 func (r *retention) warnAboutCompactedTopics(ctx context.Context) error {
-	topics := r.engine.topics.allNames()
+	changed, allChanged := r.engine.settings.takeChanges()
+	if allChanged || r.missedChanges {
+		for _, topic := range r.engine.topics.allNames() {
+			changed[topic] = true
+		}
+	}
+	ids := map[string][16]byte{}
+	for topic := range changed {
+		if id, exists := r.engine.topics.id(topic); exists {
+			ids[topic] = id
+		} else {
+			delete(r.warned, topic)
+		}
+	}
+	topics := slices.Sorted(maps.Keys(ids))
 	settings := map[string]topicSettings{}
 	if uncached, generation := r.engine.settings.lookUp(topics, settings); len(uncached) > 0 {
 		resp, err := r.engine.rawRequest(ctx, newSettingsRequest(uncached))
 		if err != nil {
+			r.missedChanges = true
 			return err
 		}
 		r.engine.settings.store(generation, resp, settings)
 	}
-	warned := map[[16]byte]bool{}
+	r.missedChanges = false
 	for _, topic := range topics {
-		id, _ := r.engine.topics.id(topic)
-		if r.warned[id] {
-			warned[id] = true
-		} else if settings[topic].isCompacted() {
-			warned[id] = true
+		if settings[topic].isCompacted() && r.warned[topic] != ids[topic] {
+			r.warned[topic] = ids[topic]
 			r.log.Warn("brokerlab does not compact topics: all records of a key are kept", slog.String("topic", topic))
 		}
 	}
-	r.warned = warned
 	return nil
 }
 

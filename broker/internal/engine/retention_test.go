@@ -2,10 +2,13 @@ package engine
 
 import (
 	"log/slog"
+	"regexp"
+	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
@@ -88,18 +91,56 @@ func TestRetentionRunsPeriodicallyAndKfakesCleanerDoesNot(t *testing.T) {
 	}
 }
 
-func TestACompactedTopicIsLoggedOnce(t *testing.T) {
+func TestATopicIsLoggedOnceWhenItBecomesCompacted(t *testing.T) {
 	t.Parallel()
-	var logged strings.Builder
-	l := newTestLog(t, Options{}, 1, "cleanup.policy=compact")
-	r := &retention{engine: l.e, log: slog.New(slog.NewTextHandler(&logged, nil))}
-	for _, other := range []string{"u", "v"} {
-		createTopic(t, l.e, other, 1)
-		if err := r.warnAboutCompactedTopics(t.Context()); err != nil {
-			t.Fatal(err)
+	var logged logBuffer
+	l := newTestLog(t, Options{Dir: t.TempDir(), Log: slog.New(slog.NewTextHandler(&logged, nil))}, 1, "cleanup.policy=compact")
+	var want []string
+	wantWarnings := func(when string, topics ...string) {
+		t.Helper()
+		want = append(want, topics...)
+		var got []string
+		testenv.Eventually(t, "a warning "+when, func() bool {
+			logged.mu.Lock()
+			defer logged.mu.Unlock()
+			got = nil
+			for _, match := range regexp.MustCompile(`does not compact.* topic=(\w+)`).FindAllStringSubmatch(logged.text.String(), -1) {
+				got = append(got, match[1])
+			}
+			return len(got) >= len(want)
+		})
+		if !slices.Equal(got, want) {
+			t.Fatalf("%s, the warnings are about %q, want %q", when, got, want)
 		}
 	}
-	if got := logged.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "topic=t") {
-		t.Errorf("logged %q, want one line about t", got)
+	compact := func(topic string) {
+		t.Helper()
+		req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: policyConfig, Value: new("compact")}},
+		}}}
+		l.requireNoError(mustRequest[*kmsg.IncrementalAlterConfigsResponse](t, l.e, req).Resources[0].ErrorCode)
 	}
+	wantWarnings("after the creation", "t")
+
+	createTopic(t, l.e, "u", 1)
+	createTopic(t, l.e, "v", 1)
+	compact("t")
+	compact("u")
+	wantWarnings("after a change of configs", "u")
+
+	deletion := &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"t"}}
+	l.requireNoError(mustRequest[*kmsg.DeleteTopicsResponse](t, l.e, deletion).Topics[0].ErrorCode)
+	createTopic(t, l.e, "t", 1)
+	compact("t")
+	wantWarnings("for a new topic of the same name", "t")
+
+	l.restart()
+	wantWarnings("after a restart", "t", "u")
+
+	defaults := DynamicConfigs{ClusterWide: map[string]string{"log.cleanup.policy": "compact"}}
+	if err := l.e.SetDynamicConfigs(t.Context(), defaults); err != nil {
+		t.Fatal(err)
+	}
+	wantWarnings("after a change of the default", "v")
 }

@@ -223,19 +223,16 @@ func (e *Engine) nameOfTopicToDelete(t *kmsg.DeleteTopicsRequestTopic) string {
 	return name
 }
 
-// recordDeletedTopics removes the deleted topics from the topic index and the policy cache, and sets Kafka's error
-// message for unknown topics.
+// recordDeletedTopics forgets the deleted topics, and sets Kafka's error message for unknown topics.
 func (e *Engine) recordDeletedTopics(topics []kmsg.DeleteTopicsResponseTopic) {
 	for i := range topics {
 		t := &topics[i]
 		switch t.ErrorCode {
 		case 0:
 			if t.Topic != nil {
-				e.settings.invalidate(*t.Topic)
-				e.topics.remove(*t.Topic)
+				e.forgetTopic(*t.Topic)
 			} else if name, ok := e.topics.name(t.TopicID); ok {
-				e.settings.invalidate(name)
-				e.topics.remove(name)
+				e.forgetTopic(name)
 			}
 		case kerr.UnknownTopicOrPartition.Code:
 			t.ErrorMessage = new("This server does not host this topic-partition.")
@@ -244,6 +241,15 @@ func (e *Engine) recordDeletedTopics(topics []kmsg.DeleteTopicsResponseTopic) {
 		}
 	}
 	clearNamesOfUnknownIDs(topics)
+}
+
+// forgetTopic drops the engine's state of a deleted topic. The topic index comes first, because the retention goroutine
+// and [Engine.saveAssignments] ask it whether the topic exists.
+func (e *Engine) forgetTopic(name string) {
+	id, _ := e.topics.id(name)
+	e.topics.remove(name)
+	e.settings.invalidate(name)
+	e.assignments.forget(id)
 }
 
 // clearNamesOfUnknownIDs gives the results for unknown topic IDs a null name, as Kafka does, instead of an empty one.

@@ -91,7 +91,11 @@ type settingsCache struct {
 	byTopic    map[string]topicSettings
 	defaults   topicSettings // from the broker's configs
 	generation uint64        // incremented at each invalidation, so that store can discard an outdated response
-	changed    chan struct{} // signalled without blocking at each invalidation, to wake the retention goroutine
+
+	// These tell the retention goroutine what has changed. An engine without one has no channel, and records nothing.
+	changed       chan struct{}   // signalled without blocking at each invalidation
+	changedTopics map[string]bool // the topics that were invalidated since the last takeChanges
+	allChanged    bool            // the defaults have changed since then
 }
 
 // lookUp adds the cached settings of the given topics to found. It returns the other topics, and the cache's current
@@ -114,7 +118,19 @@ func (c *settingsCache) invalidate(topic string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.byTopic, topic)
+	if c.changed != nil {
+		c.changedTopics[topic] = true
+	}
 	c.noteChange()
+}
+
+// takeChanges returns the topics that were invalidated since its last call, and whether all were.
+func (c *settingsCache) takeChanges() (topics map[string]bool, all bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	topics, all = c.changedTopics, c.allChanged
+	c.changedTopics, c.allChanged = map[string]bool{}, false
+	return topics, all
 }
 
 // noteChange starts a new generation and signals c.changed. The caller must hold c.mu.
@@ -132,6 +148,7 @@ func (c *settingsCache) setDefaults(defaults topicSettings) {
 	defer c.mu.Unlock()
 	if defaults != c.defaults {
 		c.defaults, c.byTopic = defaults, nil
+		c.allChanged = true
 		c.noteChange()
 	}
 }
