@@ -262,10 +262,10 @@ func (b *Broker) openMetadata(ctx context.Context, clusterID string) error {
 	return nil
 }
 
-// applyQuotas applies the per-IP connection rates and the client quotas of a metadata image.
-func (b *Broker) applyQuotas(image *metadata.Image) {
-	b.setIPRates(image)
-	b.clientQuotas.Apply(image)
+// applyQuotas applies the per-IP connection rates and the client quotas that the changed entities have in an image.
+func (b *Broker) applyQuotas(image *metadata.Image, changed []metadata.Entity) {
+	b.applyIPRates(image, changed)
+	b.clientQuotas.Apply(image, changed)
 }
 
 // newClusterLevel returns the feature level of the named metadata.version, with which a new cluster starts. An empty

@@ -147,24 +147,28 @@ func (b *Broker) nextIPOverrides(values dynamicconfig.Values) (ipOverrides, erro
 	return next, err
 }
 
-// setIPRates applies the per-IP connection_creation_rate quotas of a metadata image.
-func (b *Broker) setIPRates(image *metadata.Image) {
+// applyIPRates applies an image's connection_creation_rate of the default IP entity and of the changed addresses.
+func (b *Broker) applyIPRates(image *metadata.Image, changed []metadata.Entity) {
 	defaultRate := quota.Unlimited
+	if rate, isSet := image.Quota(metadata.Entity{{Type: metadata.EntityIP}})[metadata.ConnectionCreationRate]; isSet {
+		defaultRate = int(rate)
+	}
 	rates := map[netip.Addr]int{}
-	for _, clientQuota := range image.Quotas() {
-		rate, ok := clientQuota.Values[metadata.ConnectionCreationRate]
-		if !ok || len(clientQuota.Entity) != 1 || clientQuota.Entity[0].Type != metadata.EntityIP {
+	var removed []netip.Addr
+	for _, entity := range changed {
+		if entity[0].Type != metadata.EntityIP || entity[0].Name == nil {
 			continue
 		}
-		name := clientQuota.Entity[0].Name
-		if name == nil {
-			defaultRate = int(rate)
+		// An address has one stored name, because names are resolved and normalized before a quota is stored.
+		addr, isAddress := inetaddress.Parse(*entity[0].Name)
+		if !isAddress {
 			continue
 		}
-		// Stored names are IP addresses, because host names are resolved before a quota is stored.
-		if addr, isAddress := inetaddress.Parse(*name); isAddress {
+		if rate, isSet := image.Quota(entity)[metadata.ConnectionCreationRate]; isSet {
 			rates[addr] = int(rate)
+		} else {
+			removed = append(removed, addr)
 		}
 	}
-	b.connectionQuotas.SetIPRates(defaultRate, rates)
+	b.connectionQuotas.SetIPRates(defaultRate, rates, removed...)
 }

@@ -162,6 +162,42 @@ func TestQuotaChangesApplyToOpenConnectionsAndSurviveARestart(t *testing.T) {
 	}
 }
 
+func TestAChangeOfOneQuotaAppliesAtOnceAndLeavesTheOthers(t *testing.T) {
+	t.Parallel()
+	const produce, fetch, byDefault, ample = protocol.ProducerByteRate, protocol.ConsumerByteRate, "", 1e9
+	b, root := startQuotaBroker(t)
+	root.createTopics("t")
+	for i, step := range []struct {
+		user, key string
+		rate      float64
+		throttled bool // alice, as a producer
+	}{
+		{byDefault, produce, 1, true},
+		{"bob", produce, ample, true},
+		{"alice", produce, ample, false},
+		{"alice", fetch, 1, false},
+		{"alice", produce, 1, true},
+		{"alice", fetch, 0, true},
+		{"bob", produce, 0, true},
+		{"alice", produce, ample, false},
+		{"alice", produce, 0, true},
+		{byDefault, produce, ample, false},
+		{byDefault, produce, 1, true},
+		{byDefault, produce, 0, false},
+	} {
+		setByteRate(root.rawConn, step.user, step.key, step.rate)
+		alice := login(t, b.Addr("SASL_PLAINTEXT"), "alice")
+		req := produceRequest("t", 5000)
+		const correlationID = 7
+		// The request needs a client ID, because a default does not match an empty one.
+		alice.sendBytes(kmsg.NewRequestFormatter(kmsg.FormatterClientID("app")).AppendRequest(nil, req, correlationID))
+		if got := decodeResponse[*kmsg.ProduceResponse](alice, req).ThrottleMillis; got > 0 != step.throttled {
+			t.Errorf("after step %d, %+v: throttle time = %d", i, step, got)
+		}
+		alice.close()
+	}
+}
+
 func TestAThrottledFetchIsEmptyAndNotCounted(t *testing.T) {
 	t.Parallel()
 	for mode, properties := range map[string]func(*testing.T) []string{

@@ -20,14 +20,13 @@ func (c ClientQuotas) enforced() map[string]*quota.ByteRates {
 	return map[string]*quota.ByteRates{protocol.ProducerByteRate: c.Produce, protocol.ConsumerByteRate: c.Fetch}
 }
 
-// Apply replaces the quotas with those of image.
-func (c ClientQuotas) Apply(image *metadata.Image) {
-	stored := image.Quotas()
+// Apply gives the changed entities the quotas that they have in image.
+func (c ClientQuotas) Apply(image *metadata.Image, changed []metadata.Entity) {
 	for name, rates := range c.enforced() {
 		limits := map[quota.ClientEntity]float64{}
-		for _, entry := range stored {
-			if limit, set := entry.Values[name]; set {
-				limits[clientEntity(entry.Entity)] = limit
+		for _, entity := range changed {
+			if entity[0].Type != metadata.EntityIP {
+				limits[clientEntity(entity)] = image.Quota(entity)[name]
 			}
 		}
 		rates.SetLimits(limits)

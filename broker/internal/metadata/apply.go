@@ -52,8 +52,10 @@ type imageBuilder struct {
 	ownedQuotas  map[string]bool
 	ownsBrokers  bool // no image shares the brokers map, so it may be modified without copying it first
 
-	quotasChanged bool     // a quota record was applied; stays true even if its entry was then rejected and undone
-	undo          []func() // functions that undo the records of the current entry
+	// changedQuotas holds the entity of each quota record, by identity, even if the record's entry was then undone.
+	changedQuotas map[string]Entity
+
+	undo []func() // functions that undo the records of the current entry
 	// keepUndo makes the put methods add to undo. It is false for an entry with a single record, because that record is
 	// checked before anything changes.
 	keepUndo bool
@@ -79,6 +81,7 @@ func newImageBuilder(from *Image, acls *acl.Index) *imageBuilder {
 		bytesSinceSnapshot: from.bytesSinceSnapshot,
 		ownedConfigs:       map[Resource]bool{},
 		ownedQuotas:        map[string]bool{},
+		changedQuotas:      map[string]Entity{},
 	}
 }
 
@@ -323,8 +326,8 @@ func (b *imageBuilder) putConfig(r SetConfig) {
 // putQuota sets or removes one quota value. It first copies the entity's map of values if an image may share it. An
 // entity without any value is removed.
 func (b *imageBuilder) putQuota(r SetQuota) {
-	b.quotasChanged = true
 	key := r.Entity.Identity()
+	b.changedQuotas[key] = r.Entity
 	q, ok := b.quotas.get(key)
 	if !ok {
 		q.Entity = r.Entity

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"strconv"
 	"strings"
 	"sync"
@@ -163,15 +164,28 @@ func TestStoreThatFellBehindReadsTheSnapshot(t *testing.T) {
 	way := newRelay(t)
 	o := remoteOptions(c, 1)
 	o.thresholds = snapshotThresholds{entries: 20, bytes: 1 << 30}
-	a, b := open(t, o), open(t, way.through(remoteOptions(c, 2)))
-	if err := a.Append(testContext(t), AddACL{Binding: aclForHost("1.0.0.0/8")}, alice()); err != nil {
+	var applied sync.Map // the quotas that broker 2 was told of, by entity
+	behind := way.through(remoteOptions(c, 2))
+	behind.QuotasChanged = func(image *Image, changed []Entity) {
+		for _, entity := range changed {
+			if values := image.Quota(entity); values != nil {
+				applied.Store(entity.Identity(), values)
+			} else {
+				applied.Delete(entity.Identity())
+			}
+		}
+	}
+	a, b := open(t, o), open(t, behind)
+	removed := SetQuota{Entity: Entity{{EntityUser, nil}}, Name: "producer_byte_rate", Value: new(1.0)}
+	if err := a.Append(testContext(t), AddACL{Binding: aclForHost("1.0.0.0/8")}, alice(), removed); err != nil {
 		t.Fatal(err)
 	}
 	waitForSameImage(t, a, b)
 	way.cut(true)
 	waits := make(chan error, 1)
 	go func() { waits <- b.Append(testContext(t), SetFeature{Name: "group.version", Level: 1}) }()
-	if err := a.Append(testContext(t), RemoveACL{Binding: aclForHost("1.0.0.0/8")}); err != nil {
+	removed.Value = nil
+	if err := a.Append(testContext(t), RemoveACL{Binding: aclForHost("1.0.0.0/8")}, removed); err != nil {
 		t.Fatal(err)
 	}
 	appendTestEntries(t, a, 0, 60)
@@ -194,6 +208,15 @@ func TestStoreThatFellBehindReadsTheSnapshot(t *testing.T) {
 	waitForSameImage(t, a, b)
 	if b.ACLs().Has(aclForHost("1.0.0.0/8")) || b.ACLs().Len() != a.ACLs().Len() {
 		t.Errorf("broker 2 has %d rules, want %d", b.ACLs().Len(), a.ACLs().Len())
+	}
+	if _, kept := applied.Load(removed.Entity.Identity()); kept {
+		t.Error("broker 2 was not told of the removed quota")
+	}
+	for i := range 7 {
+		entity := Entity{{EntityUser, new("user-" + strconv.Itoa(i))}, {EntityClientID, nil}}
+		if got, _ := applied.Load(entity.Identity()); !reflect.DeepEqual(got, a.Image().Quota(entity)) {
+			t.Errorf("broker 2 was told of %v for %s, want %v", got, entity, a.Image().Quota(entity))
+		}
 	}
 	fresh := open(t, remoteOptions(c, 3))
 	waitForSameImage(t, a, fresh)

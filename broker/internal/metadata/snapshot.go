@@ -445,8 +445,10 @@ func (s *Store) reload(ctx context.Context) error {
 	s.replaceACLs(wanted)
 	s.logger.Warn("reloaded metadata from a snapshot because the log was truncated",
 		slog.Int64("from", nextOffset), slog.Int64("to", snapshot.offset))
-	const quotasChanged = true // any quota may differ in the new image
-	err = s.publish(b.image(), quotasChanged)
+	for identity, q := range s.Image().quotas.all() { // the snapshot may lack these
+		b.changedQuotas[identity] = q.Entity
+	}
+	err = s.publish(b)
 	s.failSkippedChanges(b.writers)
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -36,9 +37,10 @@ type Options struct {
 	// Bootstrap holds the initial records of a new log, normally its feature levels. nil means metadata.version 33
 	// (4.4-IV2).
 	Bootstrap []Record
-	// QuotasChanged, if set, is called with the first image and with each image whose quotas may have changed. It runs
-	// before Append returns for the change, and must not wait for the store.
-	QuotasChanged func(*Image)
+	// QuotasChanged, if set, gets an image and the entities whose quotas may differ from the previous image. For the
+	// first image, those are all that have a quota. It runs before Append returns for the change, and must not wait for
+	// the store.
+	QuotasChanged func(*Image, []Entity)
 	// Changed, if set, is called with every image, including the first. It runs before Append returns for the change,
 	// and must not wait for the store.
 	Changed func(*Image)
@@ -85,7 +87,7 @@ type Store struct {
 	panics          *panics.Handler
 	image           atomic.Pointer[Image]
 	newImage        imageNotifier
-	onQuotasChanged func(*Image)
+	onQuotasChanged func(*Image, []Entity)
 	onChanged       func(*Image)
 	acls            *acl.Index
 	supported       Levels
@@ -129,7 +131,7 @@ type change struct {
 // Open opens or creates the log. It returns once the image holds every change that was acknowledged before.
 func Open(ctx context.Context, o Options) (*Store, error) {
 	if o.QuotasChanged == nil {
-		o.QuotasChanged = func(*Image) {}
+		o.QuotasChanged = func(*Image, []Entity) {}
 	}
 	if o.Changed == nil {
 		o.Changed = func(*Image) {}
@@ -251,8 +253,7 @@ func (s *Store) replay(ctx context.Context) error {
 		}
 	}
 	s.health.recordRead(end)
-	const quotasChanged = true // the callback always gets the first image
-	return s.publish(b.image(), quotasChanged)
+	return s.publish(b)
 }
 
 // bootstrap writes the first entry of a new log. If several stores do so at the same time, the first entry wins, and
@@ -560,7 +561,7 @@ func (s *Store) applyAll(records []*kgo.Record) (results map[uint64]error, err e
 	results = make(map[uint64]error, len(records))
 	b := newImageBuilder(s.Image(), s.acls)
 	defer func() {
-		err = errors.Join(err, s.publish(b.image(), b.quotasChanged))
+		err = errors.Join(err, s.publish(b))
 	}()
 	for _, r := range records {
 		e, repeated, rejected, err := b.applyAt(r.Offset, r.Value)
@@ -586,13 +587,14 @@ func (s *Store) applyAll(records []*kgo.Record) (results map[uint64]error, err e
 	return results, nil
 }
 
-// publish makes image the latest image, and notifies the callbacks and waiters. The QuotasChanged callback runs only if
-// quotasChanged is true. publish returns an error if the broker does not support the image's metadata.version.
-func (s *Store) publish(image *Image, quotasChanged bool) error {
+// publish makes the builder's state the latest image, and notifies the callbacks and waiters. It returns an error if the
+// broker does not support the image's metadata.version.
+func (s *Store) publish(b *imageBuilder) error {
+	image := b.image()
 	s.image.Store(image)
 	s.newImage.notify()
-	if quotasChanged {
-		s.onQuotasChanged(image)
+	if len(b.changedQuotas) > 0 {
+		s.onQuotasChanged(image, slices.Collect(maps.Values(b.changedQuotas)))
 	}
 	s.onChanged(image)
 	if m := s.member.Load(); m != nil {

@@ -2,11 +2,9 @@ package quota
 
 import (
 	"container/list"
-	"maps"
 	"math"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -31,7 +29,7 @@ type ByteRates struct {
 	window window
 	start  time.Time
 	budget int
-	limits atomic.Pointer[byteLimits] // nil while no quota is set
+	limits byteLimits
 
 	mu       sync.Mutex // guards the fields below
 	sensors  map[Group]*list.Element
@@ -60,17 +58,18 @@ func NewByteRates(w Window) *ByteRates {
 	}
 }
 
-// SetLimits replaces all quotas, in bytes per second. They apply from the next request on. Measured rates are kept,
-// except for the shared overflow sensors of entities that no longer have a quota.
+// SetLimits changes the quotas of the given entities, in bytes per second. A quota of 0 is removed, and other entities
+// keep theirs. The changes apply together, from the next request on. Measured rates are kept, except for the shared
+// overflow sensors of entities that no longer have a quota.
 func (b *ByteRates) SetLimits(limits map[ClientEntity]float64) {
+	b.limits.set(limits)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	maps.DeleteFunc(b.overflow, func(e ClientEntity, _ *byteSensor) bool { return limits[e] == 0 })
-	if len(limits) == 0 {
-		b.limits.Store(nil)
-		return
+	for entity, limit := range limits {
+		if limit == 0 {
+			delete(b.overflow, entity)
+		}
 	}
-	b.limits.Store(newByteLimits(maps.Clone(limits)))
 }
 
 // Record counts bytes that a client has sent, and returns its throttle time: how long it must pause for its rate to
@@ -90,29 +89,23 @@ func (b *ByteRates) Reserve(user, clientID string, bytes int) time.Duration {
 // Burst returns the most bytes that a client with no recent traffic can transfer at once without being throttled. The
 // second result is false if no quota applies to the client.
 func (b *ByteRates) Burst(user, clientID string) (bytes float64, limited bool) {
-	limits := b.limits.Load()
-	if limits == nil {
-		return 0, false
-	}
-	_, limit, limited := limits.quota(limits.group(user, clientID))
+	client, _ := b.limits.ofClient(user, clientID)
 	// A rate is measured over at least samples-1 whole samples. Dividing by 1000 converts their length to seconds.
-	return limit * float64(b.window.samples-1) * float64(b.window.sizeMs) / 1000, limited
+	return client.limit * float64(b.window.samples-1) * float64(b.window.sizeMs) / 1000, client.limited
 }
 
 // record counts bytes for a client and returns its throttle time. If the client is throttled, the bytes stay counted
 // only if countIfThrottled is set.
 func (b *ByteRates) record(user, clientID string, bytes int, countIfThrottled bool) time.Duration {
-	limits := b.limits.Load()
-	if limits == nil {
+	client, measured := b.limits.ofClient(user, clientID)
+	if !measured {
 		return 0
 	}
-	group := limits.group(user, clientID)
-	entity, limit, limited := limits.quota(group)
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	nowMs := b.nowMs()
-	s := b.sensor(group, entity, nowMs)
+	s := b.sensor(client.group, client.entity, nowMs)
 	if s == nil {
 		return 0
 	}
@@ -120,10 +113,10 @@ func (b *ByteRates) record(user, clientID string, bytes int, countIfThrottled bo
 	s.bytes.record(b.window, int64(bytes), nowMs)
 	s.bytes.purge(b.window, nowMs)
 	perSecond, elapsedMs := s.bytes.measure(b.window, nowMs)
-	if !limited || perSecond <= limit {
+	if !client.limited || perSecond <= client.limit {
 		return 0
 	}
-	delayMs := min(excessMillis(perSecond, limit, elapsedMs), math.MaxInt32)
+	delayMs := min(excessMillis(perSecond, client.limit, elapsedMs), math.MaxInt32)
 	delay := time.Duration(delayMs) * time.Millisecond
 	if delay > 0 {
 		s.throttleTime.record(delay, nowMs)
@@ -248,10 +241,8 @@ func (b *ByteRates) Usage() []Usage {
 		}
 	}
 	b.mu.Unlock()
-	if limits := b.limits.Load(); limits != nil {
-		for i := range usages[:groupCount] {
-			usages[i].Entity, _, _ = limits.quota(usages[i].Group)
-		}
+	for i := range usages[:groupCount] {
+		usages[i].Entity = b.limits.entityOf(usages[i].Group)
 	}
 	return usages
 }

@@ -2,6 +2,7 @@ package quota
 
 import (
 	"math"
+	"math/rand/v2"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,6 +18,10 @@ func byteRates(w Window, limits map[ClientEntity]float64) *ByteRates {
 	b := NewByteRates(w)
 	b.SetLimits(limits)
 	return b
+}
+
+func newByteLimits(limits map[ClientEntity]float64) *byteLimits {
+	return &byteRates(Window{}, limits).limits
 }
 
 func wantDelay(t *testing.T, what string, got, want time.Duration) {
@@ -131,9 +136,32 @@ func TestAChangedQuotaCountsWhatWasSentBefore(t *testing.T) {
 		wantDelay(t, "lowered", b.Record("alice", "", 0), 10*time.Second)
 		b.SetLimits(map[ClientEntity]float64{user("alice"): 1e-7})
 		wantDelay(t, "nearly zero", b.Record("alice", "", 0), math.MaxInt32*time.Millisecond)
-		b.SetLimits(nil)
+		b.SetLimits(map[ClientEntity]float64{user("alice"): 0})
 		wantDelay(t, "removed", b.Record("alice", "", 1<<30), 0)
 	})
+}
+
+func TestChangesOfSingleQuotasLeaveTheGroupsThatTheRemainingQuotasGive(t *testing.T) {
+	names := []Name{{}, {Default: true}, {Value: "a"}}
+	random := rand.New(rand.NewPCG(1, 1))
+	changed, remaining := newByteLimits(nil), map[ClientEntity]float64{}
+	for range 5000 {
+		entity := ClientEntity{names[random.IntN(len(names))], names[random.IntN(len(names))]}
+		if entity == (ClientEntity{}) {
+			continue
+		}
+		limit := float64(max(0, random.IntN(8)-5)) // mostly a removal, so that few entities remain
+		changed.set(map[ClientEntity]float64{entity: limit})
+		remaining[entity] = limit
+		fresh := newByteLimits(remaining)
+		for _, client := range []Group{{"a", "a"}, {"a", "b"}, {"b", "a"}, {"b", "b"}} {
+			got, gotMeasured := changed.ofClient(client.User, client.ClientID)
+			want, wantMeasured := fresh.ofClient(client.User, client.ClientID)
+			if got != want || gotMeasured != wantMeasured {
+				t.Fatalf("with %v, %v has %+v, %t, want %+v, %t", remaining, client, got, gotMeasured, want, wantMeasured)
+			}
+		}
+	}
 }
 
 func TestIdleGroupsExpire(t *testing.T) {

@@ -99,7 +99,7 @@ func runReconfigurer(ctx context.Context, q *Connections, r *rand.Rand) {
 		c.CreationRate = pick(1000, Unlimited, Unlimited)
 		c.Listeners = map[string]ListenerConfig{"SSL": {pick(4, 30), pick(100, Unlimited)}}
 		q.Configure(c)
-		q.SetIPRates(pick(10, 1000, Unlimited), map[netip.Addr]int{netip.AddrFrom4([4]byte{10, 0, 0, 1}): pick(0, 50, Unlimited)})
+		q.replaceIPRates(pick(10, 1000, Unlimited), map[netip.Addr]int{netip.AddrFrom4([4]byte{10, 0, 0, 1}): pick(0, 50, Unlimited)})
 		if r.IntN(4) == 0 {
 			q.RemoveListener("SASL_SSL")
 			q.AddListener("SASL_SSL", r.IntN(2) == 0)

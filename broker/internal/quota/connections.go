@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"maps"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -59,14 +60,22 @@ func (q *Connections) Configure(c Config) {
 	q.admitWaiters()
 }
 
-// SetIPRates replaces the per-IP connection rate quotas (KIP-612), in connections per second. An override takes
-// precedence over byDefault. [Unlimited] means no quota. With a quota of zero, every connection is held for one
-// [Window.Size] and then closed.
-func (q *Connections) SetIPRates(byDefault int, overrides map[netip.Addr]int) {
-	overrides = canonicalKeys(overrides)
+// SetIPRates changes the per-IP connection rate quotas (KIP-612), in connections per second, in one step. It sets the
+// default, drops the overrides of the removed addresses, and then sets the given overrides. Other overrides stay.
+// [Unlimited] means no quota. With a quota of zero, every connection is held for one [Window.Size] and then closed.
+func (q *Connections) SetIPRates(byDefault int, overrides map[netip.Addr]int, removed ...netip.Addr) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.ips.defaultRate, q.ips.rateOverrides = byDefault, overrides
+	q.ips.defaultRate = byDefault
+	if q.ips.sharesOverrides {
+		q.ips.rateOverrides, q.ips.sharesOverrides = maps.Clone(q.ips.rateOverrides), false
+	}
+	for _, addr := range removed {
+		delete(q.ips.rateOverrides, canonical(addr))
+	}
+	for addr, perSecond := range overrides {
+		q.ips.rateOverrides[canonical(addr)] = perSecond
+	}
 }
 
 // millisSinceStart converts now to the timestamp that the rates use.

@@ -3,7 +3,9 @@ package quota
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/netip"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -163,4 +165,9 @@ func acceptConnections(t *testing.T, q *Connections, listener string, from netip
 // noLimits returns a Config in which every limit is off.
 func noLimits() Config {
 	return Config{MaxConnections: Unlimited, MaxSSLConnections: Unlimited, MaxPerIP: Unlimited, CreationRate: Unlimited}
+}
+
+// replaceIPRates is like SetIPRates, but removes all other overrides.
+func (q *Connections) replaceIPRates(byDefault int, overrides map[netip.Addr]int) {
+	q.SetIPRates(byDefault, overrides, slices.Collect(maps.Keys(q.State().IPRates))...)
 }

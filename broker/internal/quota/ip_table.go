@@ -46,11 +46,14 @@ type ipTable struct {
 	rateOverrides map[netip.Addr]int
 	sensors       ipSensor // sentinel of the circular list of sensors
 	spare         []*ipEntry
+
+	sharesOverrides bool // a [State] has rateOverrides, so a change must copy the map first
 }
 
 func (t *ipTable) init() {
 	t.entries = map[netip.Addr]*ipEntry{}
 	t.defaultRate = Unlimited
+	t.rateOverrides = map[netip.Addr]int{}
 	t.sensors.prev, t.sensors.next = &t.sensors, &t.sensors
 }
 

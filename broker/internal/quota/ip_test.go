@@ -124,7 +124,7 @@ func TestSensorsOfAddressesExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(noLimits())
 		before := open(t, q, external, 1)[0]
-		q.SetIPRates(10, nil)
+		q.replaceIPRates(10, nil)
 		if len(measuredIPRates(q)) != 0 {
 			t.Errorf("sensors = %v, want none before a connection under the quota", measuredIPRates(q))
 		}
@@ -134,9 +134,9 @@ func TestSensorsOfAddressesExpire(t *testing.T) {
 			t.Errorf("sensors = %v, want two, one connection a second each", got)
 		}
 		advanceTime(30 * time.Minute)
-		q.SetIPRates(Unlimited, nil)
+		q.replaceIPRates(Unlimited, nil)
 		c := open(t, q, external, 1)[0] // the address has no quota now, so this connection does not refresh its sensor
-		q.SetIPRates(10, map[netip.Addr]int{clientAddr(external): Unlimited})
+		q.replaceIPRates(10, map[netip.Addr]int{clientAddr(external): Unlimited})
 		d := connect(t, q, admin, clientAddr(admin))
 		advanceTime(30 * time.Minute)
 		if got := measuredIPRates(q); len(got) != 2 {
@@ -167,7 +167,7 @@ func TestExpiredSensorIsReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := New(Window{Samples: 2, Size: 3 * time.Hour}, noLimits())
 		q.AddListener(external, false)
-		q.SetIPRates(10, nil)
+		q.replaceIPRates(10, nil)
 		addrs := []netip.Addr{addr("192.0.2.1"), addr("192.0.2.2"), addr("192.0.2.3"), addr("192.0.2.4")}
 		for _, a := range addrs {
 			connect(t, q, external, a)
@@ -186,7 +186,7 @@ func TestExpiredSensorIsReset(t *testing.T) {
 func TestChangingAddressesDoNotPileUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(noLimits())
-		q.SetIPRates(5, nil)
+		q.replaceIPRates(5, nil)
 		for i := range 5000 {
 			s, _, err := q.Acquire(t.Context(), external, netip.AddrFrom4([4]byte{10, 2, byte(i >> 8), byte(i)}))
 			if err != nil {
@@ -204,7 +204,7 @@ func TestChangingAddressesDoNotPileUp(t *testing.T) {
 func TestEachIPListsAddressesWithConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(noLimits())
-		q.SetIPRates(Unlimited, map[netip.Addr]int{addr("192.0.2.1"): 5})
+		q.replaceIPRates(Unlimited, map[netip.Addr]int{addr("192.0.2.1"): 5})
 		open(t, q, external, 2)
 		open(t, q, admin, 3)
 		connect(t, q, external, addr("192.0.2.1")).slot.Release() // this address keeps a sensor, but has no connection

@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"maps"
 	"net/netip"
 	"testing"
 	"time"
@@ -44,6 +45,21 @@ func TestConfigsAreCopied(t *testing.T) {
 	s := q.State()
 	if s.IPDefaultRate != Unlimited || s.IPRates[clientAddr(external)] != 3 || s.Config.PerIP[clientAddr(external)] != 1 {
 		t.Errorf("state = %+v", s)
+	}
+}
+
+func TestAChangeOfIPRatesLeavesOtherAddressesAndAnEarlierState(t *testing.T) {
+	q := New(Window{}, configWith(func(*Config) {}))
+	kept, changed, removed := clientAddr(external), clientAddr(internal), clientAddr(admin)
+	first := map[netip.Addr]int{kept: 1, changed: 2, removed: 3}
+	q.SetIPRates(Unlimited, first)
+	earlier := q.State()
+	q.SetIPRates(9, map[netip.Addr]int{changed: 4}, removed)
+	if got := q.State().IPRates; !maps.Equal(got, map[netip.Addr]int{kept: 1, changed: 4}) || q.IP(removed).Rate != 9 {
+		t.Errorf("the overrides are %v, and the removed address has %+v", got, q.IP(removed))
+	}
+	if !maps.Equal(earlier.IPRates, first) {
+		t.Errorf("the earlier state has %v, want %v", earlier.IPRates, first)
 	}
 }
 

@@ -223,7 +223,7 @@ func (r *scriptRunner) setIPRates() {
 		rates[pickOne(r, modelAddrs()...)] = pickOne(r, 0, 1, 6, Unlimited)
 	}
 	r.model.ipDefault, r.model.ipRates = byDefault, rates
-	r.actual.SetIPRates(byDefault, rates)
+	r.actual.replaceIPRates(byDefault, rates)
 }
 
 // compare checks the outcomes of the pending connections and the state against the reference model. It compares the

@@ -98,7 +98,7 @@ func TestRule13ListenerRateThrottlesEveryListenerIncludingInterBroker(t *testing
 func TestRule14IPRateThrottlesTheAddressWithoutBlockingTheAcceptor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(noLimits())
-		q.SetIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 30})
+		q.replaceIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 30})
 		if held, took := acceptConnections(t, q, external, clientAddr(external), 200, 40*time.Millisecond); held != 0 || took != 8*time.Second {
 			t.Errorf("below its rate: %d held, in %v", held, took)
 		}
@@ -112,12 +112,12 @@ func TestRule14IPRateThrottlesTheAddressWithoutBlockingTheAcceptor(t *testing.T)
 		}
 
 		q = withListeners(noLimits())
-		q.SetIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 20})
+		q.replaceIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 20})
 		held, took := acceptConnections(t, q, external, clientAddr(external), 80, 25*time.Millisecond)
 		if !isRateNear(80-held, took, 20, 1) {
 			t.Errorf("%d of 80 went in within %v, want 20 a second", 80-held, took)
 		}
-		q.SetIPRates(20, map[netip.Addr]int{clientAddr(external): 20})
+		q.replaceIPRates(20, map[netip.Addr]int{clientAddr(external): 20})
 		held, took = acceptConnections(t, q, admin, clientAddr(admin), 80, 25*time.Millisecond)
 		if !isRateNear(80-held, took, 20, 1) {
 			t.Errorf("%d of 80 went in within %v, want the default to hold them at 20 a second", 80-held, took)
@@ -137,7 +137,7 @@ func TestRule15ListenerRateBlocksBeforeBothAddressesAreThrottled(t *testing.T) {
 		q := withListeners(configWith(func(c *Config) {
 			c.Listeners[external] = ListenerConfig{MaxConnections: Unlimited, CreationRate: 35}
 		}))
-		q.SetIPRates(25, nil)
+		q.replaceIPRates(25, nil)
 		var held [2]int
 		var both sync.WaitGroup
 		for i := range held {
@@ -158,7 +158,7 @@ func TestRule15ListenerRateBlocksBeforeBothAddressesAreThrottled(t *testing.T) {
 func TestRule16IPThrottledConnectionCountsInNoRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(configWith(func(*Config) {}))
-		q.SetIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 0, clientAddr(internal): 0})
+		q.replaceIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 0, clientAddr(internal): 0})
 		for _, name := range []string{external, internal} {
 			a := connect(t, q, name, clientAddr(name))
 			var throttled *ThrottledError
@@ -238,19 +238,19 @@ func TestRule20IPRateOverrideTakesPrecedenceOverTheDefault(t *testing.T) {
 			t.Errorf("quota of %s = %d (its own: %v), want %d (%v)", name, got.Rate, got.RateOverride, perSecond, override)
 		}
 	}
-	q.SetIPRates(50, nil)
+	q.replaceIPRates(50, nil)
 	want(external, 50, false)
 	want(admin, 50, false)
-	q.SetIPRates(50, map[netip.Addr]int{clientAddr(external): 30})
+	q.replaceIPRates(50, map[netip.Addr]int{clientAddr(external): 30})
 	want(external, 30, true)
 	want(admin, 50, false)
-	q.SetIPRates(20, map[netip.Addr]int{clientAddr(external): 30})
+	q.replaceIPRates(20, map[netip.Addr]int{clientAddr(external): 30})
 	want(external, 30, true)
 	want(admin, 20, false)
-	q.SetIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 30})
+	q.replaceIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 30})
 	want(external, 30, true)
 	want(admin, Unlimited, false)
-	q.SetIPRates(Unlimited, nil)
+	q.replaceIPRates(Unlimited, nil)
 	want(external, Unlimited, false)
 }
 
@@ -268,16 +268,16 @@ func TestRule21ChangedIPRateAppliesToTheNextConnection(t *testing.T) {
 				t.Errorf("%s has %d connections, want %d", name, got, want)
 			}
 		}
-		q.SetIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 20})
+		q.replaceIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 20})
 		connectUntilThrottled(external, 20)
-		q.SetIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 30})
+		q.replaceIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 30})
 		connectUntilThrottled(external, 30)
-		q.SetIPRates(Unlimited, nil)
+		q.replaceIPRates(Unlimited, nil)
 		connectUntilThrottled(external, 70)
 		connectUntilThrottled(admin, 40)
 		// The ADMIN address gets its first quota, so its 40 earlier connections were not measured, and 20 more are
 		// admitted.
-		q.SetIPRates(20, nil)
+		q.replaceIPRates(20, nil)
 		connectUntilThrottled(admin, 60)
 		mustNotHaveBlocked(t, q)
 	})

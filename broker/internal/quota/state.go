@@ -52,6 +52,7 @@ func (q *Connections) State() State {
 	defer q.mu.Unlock()
 	now := time.Now()
 	perSecond, _ := q.creationRate.measure(q.window, q.millisSinceStart(now))
+	q.ips.sharesOverrides = true
 	s := State{
 		Connections: q.total, SSL: q.ssl, CreationRate: perSecond, Config: q.config,
 		IPDefaultRate: q.ips.defaultRate, IPRates: q.ips.rateOverrides, IPs: q.ips.connected,

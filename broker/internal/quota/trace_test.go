@@ -128,7 +128,7 @@ func (r *traceReplayer) setIPRate(name string, perSecond int) {
 	default:
 		r.ipRates[addr(name)] = perSecond
 	}
-	r.q.SetIPRates(r.ipDefault, r.ipRates)
+	r.q.replaceIPRates(r.ipDefault, r.ipRates)
 }
 
 // connect opens a connection, and returns the trace's "connect" line with the wait in milliseconds and the outcome.
