@@ -41,6 +41,7 @@ type reader struct {
 	set          *aclfile.Set
 	inputs       []*input            // all input files, including the skipped ones
 	byName       map[string][]*input // the inputs and the texts embedded in them, by base name
+	callers      map[string][]*input // the texts with commands, by each word that they mention
 	setters      func() *setters     // indexed at the first use, which is after readProcesses
 	hasDirectory bool
 	// withVariables is the first gap whose principal may come from a variable, or nil.
@@ -65,7 +66,7 @@ type reader struct {
 func newReader(o Options) (r *reader, err error) {
 	r = &reader{
 		Setup: &Setup{From: strings.Join(o.Files, ", ")}, options: o, set: aclfile.NewSet(), format: aclfile.Format(o.Format),
-		warned: map[string]bool{}, addedByScripts: map[acl.Binding]bool{},
+		warned: map[string]bool{}, addedByScripts: map[acl.Binding]bool{}, callers: map[string][]*input{},
 	}
 	r.setters = sync.OnceValue(r.indexSetters)
 	if o.Format != "" && o.Format != ScriptFormat {

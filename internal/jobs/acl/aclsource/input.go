@@ -39,6 +39,7 @@ type input struct {
 	runBy               []*process      // the containers that may run it
 	isRunByName         bool            // the commands of those containers name it; otherwise they only mount it
 	partOf              string          // it is read through another file, such as "a lab file"
+	isInCallers         bool            // see [reader.indexCallers]
 	affectsAccess       bool            // see [reader.markAccessFiles]
 	hasUnreadParts      bool            // it has a gap, or is one passage, so what it does with its variables is not known
 	words               map[string]bool // see [input.mentions]

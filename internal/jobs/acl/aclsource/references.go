@@ -30,17 +30,17 @@ func (in *input) mentionedWords() map[string]bool {
 	return in.words
 }
 
-// indexCallers returns the ascending indexes of the texts with commands that mention each word.
-func indexCallers(texts []*input) map[string][]int {
-	index := map[string][]int{}
-	for i, in := range texts {
-		if in.hasCommands() {
-			for word := range in.mentionedWords() {
-				index[word] = append(index[word], i)
-			}
+// indexCallers adds the texts with commands that [reader.callers] lacks.
+func (r *reader) indexCallers() {
+	for _, in := range r.texts() {
+		if !in.hasCommands() || in.isInCallers {
+			continue
+		}
+		in.isInCallers = true
+		for word := range in.mentionedWords() {
+			r.callers[word] = append(r.callers[word], in)
 		}
 	}
-	return index
 }
 
 func (in *input) hasCommands() bool { return in.kind == filekind.Script || in.kind == filekind.Runner }
@@ -49,8 +49,7 @@ func (in *input) hasCommands() bool { return in.kind == filekind.Script || in.ki
 func (r *reader) markAccessFiles() {
 	r.byName = map[string][]*input{}
 	var pending, sources []*input
-	texts := r.texts()
-	for _, in := range texts {
+	for _, in := range r.texts() {
 		name := path.Base(in.location)
 		r.byName[name] = append(r.byName[name], in)
 		in.affectsAccess = in.isAboutAccess()
@@ -66,17 +65,18 @@ func (r *reader) markAccessFiles() {
 			pending = append(pending, caller)
 		}
 	}
-	callers := indexCallers(texts)
+	r.indexCallers()
+	areCallersMarked := map[string]bool{}
 	isSearched := map[string]bool{} // in the sources
 	for len(pending) > 0 {          // mark adds to it
 		in := pending[0]
 		pending = pending[1:]
 		name := path.Base(in.location)
-		if in.kind != filekind.Credentials {
-			for _, k := range callers[name] {
-				mark(texts[k])
+		if in.kind != filekind.Credentials && !areCallersMarked[name] {
+			areCallersMarked[name] = true
+			for _, caller := range r.callers[name] {
+				mark(caller)
 			}
-			delete(callers, name)
 		}
 		if in.kind != filekind.Script || isSearched[name] {
 			continue

@@ -12,9 +12,10 @@ import (
 
 // setters finds the files that may set a variable for a script. Its lists are ascending indexes of texts.
 type setters struct {
-	texts []*input
+	texts   []*input
+	indexOf map[*input]int
 
-	callers map[string][]int     // the texts with commands, by each word that they mention
+	callers map[string][]*input  // see [reader.callers]
 	ofCall  map[calledWith][]int // the cache of [setters.callersThatSet]
 
 	// By the name of a variable.
@@ -28,12 +29,13 @@ type calledWith struct{ script, variable string }
 
 // indexSetters needs all texts, with their final kinds.
 func (r *reader) indexSetters() *setters {
+	r.indexCallers() // for the commands of containers, which are texts only since readProcesses
 	s := &setters{
-		texts: r.texts(), ofCall: map[calledWith][]int{},
+		texts: r.texts(), indexOf: map[*input]int{}, callers: r.callers, ofCall: map[calledWith][]int{},
 		ofEnvironment: map[string][]int{}, ofCompose: map[string]*input{}, ofContainer: map[string]*input{},
 	}
-	s.callers = indexCallers(s.texts)
 	for i, in := range s.texts {
+		s.indexOf[in] = i
 		for _, name := range in.exportedNames() {
 			s.ofEnvironment[name] = append(s.ofEnvironment[name], i)
 		}
@@ -91,13 +93,13 @@ func (s *setters) callersThatSet(call calledWith) []int {
 		return found
 	}
 	isArgument := strings.Trim(call.variable, "0123456789") == ""
-	for _, i := range s.callers[call.script] {
-		in := s.texts[i]
+	for _, in := range s.callers[call.script] {
 		passesIt := isArgument && pathrefs.PassesArguments(string(in.text), call.script)
 		if passesIt || in.assignedNames()[call.variable] {
-			found = append(found, i)
+			found = append(found, s.indexOf[in])
 		}
 	}
+	slices.Sort(found)
 	s.ofCall[call] = found
 	return found
 }
