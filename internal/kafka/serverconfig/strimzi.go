@@ -9,8 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
+	"github.com/brokerlab/brokerlab/internal/base/yamltext"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
@@ -83,10 +84,11 @@ func (s *strimzi) parse(document string) (root yaml.Node) {
 		}
 	}
 	document = directive.ReplaceAllStringFunc(document, func(d string) string { return strings.Repeat("\n", strings.Count(d, "\n")) })
-	if err := yaml.Unmarshal([]byte(expression.ReplaceAllString(document, masked)), &root); err != nil {
+	for parsed, err := range yamltext.Documents([]byte(expression.ReplaceAllString(document, masked))) {
+		if err == nil {
+			return *parsed.Content[0]
+		}
 		s.err = container.YAMLError(s.name, err)
-	} else if len(root.Content) > 0 {
-		return *root.Content[0]
 	}
 	return yaml.Node{}
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/docker/go-units"
 	"github.com/dustin/go-humanize"
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )

@@ -3,12 +3,12 @@ package aclfile
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
-	"io"
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/brokerlab/brokerlab/internal/base/yamltext"
 )
 
 const (
@@ -169,15 +169,14 @@ func parseSingleDocument(text []byte) *yaml.Node {
 	if exceedsYAMLLimits(text) {
 		return nil
 	}
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	var document, next yaml.Node
-	if decoder.Decode(&document) != nil || hasAlias(&document) {
-		return nil
+	var root *yaml.Node
+	for document, err := range yamltext.Documents(text) {
+		if err != nil || root != nil || hasAlias(document) {
+			return nil
+		}
+		root = document.Content[0]
 	}
-	if !errors.Is(decoder.Decode(&next), io.EOF) {
-		return nil
-	}
-	return document.Content[0]
+	return root
 }
 
 // hasAlias reports whether the YAML tree n contains an alias.

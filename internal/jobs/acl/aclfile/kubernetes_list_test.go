@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // kubectlUser has the fields of a KafkaUser that was applied with kubectl and reconciled by Strimzi.

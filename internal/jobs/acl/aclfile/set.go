@@ -5,7 +5,7 @@ import (
 	"io"
 	"maps"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // Set loads several files that together hold the ACLs of one cluster. A conflict that is an error within one file, such

@@ -7,9 +7,8 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
@@ -249,23 +248,21 @@ func (k *KafkaUsers) buildHeaders(
 	userByName := map[string]*kafkaUser{}
 	copier := nodeCopier{yamlReader: yamlReader{loader: &loader{name: "a KafkaUser"}}}
 	for _, u := range usersToWrite {
-		var text strings.Builder
-		encoder := yaml.NewEncoder(&text)
-		encoder.SetIndent(2)
 		hasACLs := len(byPrincipal[u.principal]) > 0
 		document := copier.buildUser(u, o, hasACLs)
 		if copier.stopped() || len(copier.problems) > 0 {
 			return nil, nil, fmt.Errorf("%s: the fields of the KafkaUser cannot be kept: %w",
 				u.location, cmp.Or(copier.fatal, cmp.Or(copier.problems...)))
 		}
-		if err = cmp.Or(encoder.Encode(document), encoder.Close()); err != nil {
+		var text []byte
+		if text, err = yaml.Dump(document, yaml.WithV3Defaults(), yaml.WithIndent(2), yaml.WithLineWidth(-1)); err != nil {
 			return nil, nil, fmt.Errorf("%s: write the KafkaUser: %w", u.location, err)
 		}
 		if earlier := userByName[u.name]; earlier == nil {
 			userByName[u.name] = u
-			headers[u.principal] = text.String()
+			headers[u.principal] = string(text)
 			principals = append(principals, u.principal)
-		} else if !sameYAML(headers[earlier.principal], text.String()) {
+		} else if !sameYAML(headers[earlier.principal], string(text)) {
 			return nil, nil, fmt.Errorf(
 				"%s: the KafkaUser %q differs from that at %s in more than its ACLs: keep one of them", u.location,
 				shorten(u.name), earlier.location,

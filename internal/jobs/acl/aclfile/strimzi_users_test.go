@@ -35,6 +35,15 @@ func loadAndExport(t *testing.T, o Options, acls []acl.Binding, files ...string)
 	return out.String(), warnings, err
 }
 
+func TestALongValueOfAKafkaUserStaysOnOneLine(t *testing.T) {
+	t.Parallel()
+	field := "\n    note: " + strings.Repeat("long text ", 20) + "end\n"
+	user := "apiVersion: kafka.strimzi.io/v1\nkind: KafkaUser\nmetadata:\n  name: ann\n  annotations:" + field + "spec:" + annAuthorization
+	if got, _, err := loadAndExport(t, Options{}, nil, user); err != nil || !strings.Contains(got, field) {
+		t.Errorf("Export = %s, %v, want the line %q", got, err, field)
+	}
+}
+
 func TestAKafkaUserKeepsItsOtherFields(t *testing.T) {
 	t.Parallel()
 	const kept = `apiVersion: kafka.strimzi.io/v1

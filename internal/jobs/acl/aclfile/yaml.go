@@ -2,15 +2,14 @@ package aclfile
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/brokerlab/brokerlab/internal/base/yamltext"
 )
 
 // Limits on the memory and time that reading a YAML file may take.
@@ -103,11 +102,8 @@ func splitList(text []byte) (head []byte, pieces [][]byte) {
 // decode parses the YAML documents in text, and calls f with each root that is not null. It stops at the first syntax
 // error, and rejects the file.
 func (y *yamlReader) decode(text []byte, f func(root *yaml.Node)) {
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	for !y.stopped() {
-		var document yaml.Node
-		err := decoder.Decode(&document)
-		if errors.Is(err, io.EOF) {
+	for document, err := range yamltext.Documents(text) {
+		if y.stopped() {
 			return
 		}
 		if err != nil {
@@ -122,20 +118,13 @@ func (y *yamlReader) decode(text []byte, f func(root *yaml.Node)) {
 	}
 }
 
-// reportYAMLError rejects the file for an error of the YAML parser. It takes the line number from the error's text, and
-// adds a hint if the file looks like a Helm template.
-func (y *yamlReader) reportYAMLError(text []byte, err error) {
-	line := 1
-	reason := strings.TrimPrefix(err.Error(), "yaml: ")
-	if position, message, ok := strings.Cut(reason, ": "); ok {
-		if n, err := strconv.Atoi(strings.TrimPrefix(position, "line ")); err == nil {
-			line, reason = n, message
-		}
-	}
+// reportYAMLError rejects the file for a syntax error. It adds a hint if the file looks like a Helm template.
+func (y *yamlReader) reportYAMLError(text []byte, err *yamltext.Error) {
+	reason := err.Reason
 	if bytes.Contains(text, []byte("{{")) {
 		reason += " (render a template first, for example with `helm template`)"
 	}
-	y.reject(line, "invalid YAML: %s", shorten(reason))
+	y.reject(err.Line, "invalid YAML: %s", shorten(reason))
 }
 
 // isNull reports whether a YAML value is missing or null.

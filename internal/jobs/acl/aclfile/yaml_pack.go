@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // packedNode is a compact encoding of a YAML tree without aliases, about as large as the tree's text. It drops comments

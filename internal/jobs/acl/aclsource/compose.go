@@ -7,8 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
+	"github.com/brokerlab/brokerlab/internal/base/yamltext"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
@@ -80,10 +81,9 @@ func (r *reader) addServices(in *input, services []container.Service) {
 
 // checkComposeFields covers what is neither a command nor a variable of a service.
 func (r *reader) checkComposeFields(in *input) {
-	decoder := yaml.NewDecoder(strings.NewReader(string(in.text)))
-	for {
+	for root, err := range yamltext.Documents(in.text) {
 		var document struct{ Include, Configs, Secrets, Services yaml.Node }
-		if decoder.Decode(&document) != nil { // the end, or a template, whose placeholders are no YAML
+		if err != nil || root.Decode(&document) != nil { // a template, whose placeholders are no YAML
 			return
 		}
 		if n := &document.Include; !n.IsZero() {

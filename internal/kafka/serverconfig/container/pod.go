@@ -6,7 +6,9 @@ import (
 	"regexp"
 	"slices"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/brokerlab/brokerlab/internal/base/yamltext"
 )
 
 // ConfigMaps returns the data of a ConfigMap, or nil if it is not known.
@@ -70,7 +72,7 @@ type podVolume struct {
 func ParsePod(file string, resource *yaml.Node, configMaps ConfigMaps) ([]Service, error) {
 	var workload struct{ Spec podSpec }
 	if err := resource.Decode(&workload); err != nil {
-		return nil, YAMLError(file, err)
+		return nil, YAMLError(file, yamltext.NewError(nil, err))
 	}
 	spec := workload.Spec
 	stopped := spec.startsNoPods()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,9 +14,10 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/types"
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/yamltext"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 )
 
@@ -97,17 +97,15 @@ func (p *project) read(name string) (string, error) {
 // scan checks a Compose file's syntax and size, and notes the places of its entries, which compose-go does not keep.
 func (p *project) scan(name, text string) error {
 	p.scanned[p.path(name)] = true
-	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
-		var document yaml.Node
-		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return YAMLError(p.shown(name)+": invalid Compose file", err)
+	for document, mistake := range yamltext.Documents([]byte(text)) {
+		if mistake != nil {
+			return YAMLError(p.shown(name)+": invalid Compose file", mistake)
 		}
-		if err := p.walk(name, &document, nil); err != nil {
+		if err := p.walk(name, document, nil); err != nil {
 			return err
 		}
 	}
+	return nil
 }
 
 // walk scans a node, and the files that extends names in it. keys are the mappings' keys on the way to it.
@@ -186,8 +184,5 @@ func (p *project) Load(_ context.Context, n string) (string, error) { return "",
 
 // YAMLError is an error in a YAML file, without a value that may be a password.
 func YAMLError(name string, err error) error {
-	if strings.Contains(err.Error(), "unknown anchor") {
-		return fmt.Errorf("%s: a value that starts with * names no anchor: put it in quotes", name)
-	}
 	return fmt.Errorf("%s: %s", name, quotedValue.ReplaceAllString(err.Error(), ""))
 }
