@@ -210,6 +210,10 @@ func (r *resolver) resolveExpectedOperations(
 				resourceType, name, suggest(strings.ToUpper(name), validOperations))
 			continue
 		}
+		if slices.ContainsFunc(operations, func(o ExpectedOperation) bool { return o.Operation == operation }) {
+			r.errorAt(keyPath, "the operation %s is repeated as %q: keep one", operation, name)
+			continue
+		}
 		verdict, number, hasNumber := strings.Cut(strings.TrimSpace(text), " ")
 		expected := ExpectedOperation{Operation: operation, Allow: strings.EqualFold(verdict, "allow")}
 		if !expected.Allow && !strings.EqualFold(verdict, "deny") {

@@ -3,14 +3,10 @@ package topology
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
+	"encoding/json/v2"
 	"errors"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
@@ -76,6 +72,7 @@ func readJSONLines[T any](
 	isUTF16 := texttable.IsUTF16(start)
 	lines := bufio.NewScanner(texttable.NewReader(in))
 	lines.Buffer(nil, maxLineBytes)
+	options := json.JoinOptions(texttable.JSONOptions(), json.RejectUnknownMembers(true))
 	line, entries := 1, 0
 	for ; lines.Scan() && len(lineResolver.problems) <= maxProblems; line++ {
 		lineResolver.positions[""] = textPosition{line, 1}
@@ -94,8 +91,9 @@ func readJSONLines[T any](
 			break
 		}
 		var value T
-		if err := decodeLine(text, &value); err != nil {
-			lineResolver.errorAt("", "%s: want one JSON object per line", strings.TrimPrefix(err.Error(), "json: "))
+		if err := json.Unmarshal(text, &value, options); err != nil {
+			_, mistake := texttable.JSONMistake(text, err)
+			lineResolver.errorAt("", "%v: want one JSON object per line", mistake)
 			continue
 		}
 		handle(lineResolver, line, &value)
@@ -110,46 +108,4 @@ func readJSONLines[T any](
 		r.errorAt(key, "%s is empty", path)
 	}
 	r.problems = append(r.problems, lineResolver.problems...)
-}
-
-// decodeLine decodes one JSON value strictly: unknown keys, repeated keys and trailing text are errors.
-func decodeLine(text []byte, into any) error {
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
-	err := d.Decode(into)
-	if _, ok := errors.AsType[*json.SyntaxError](err); ok {
-		_, err = texttable.JSONMistake(text)
-	}
-	if err != nil {
-		return err
-	}
-	if _, err = d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("text follows the object")
-	}
-	return checkUniqueKeys(json.NewDecoder(bytes.NewReader(text)))
-}
-
-// checkUniqueKeys reads one JSON value, which must not contain arrays, and returns an error if an object repeats a key.
-// Decode would silently keep the last value.
-func checkUniqueKeys(d *json.Decoder) error {
-	if t, err := d.Token(); err != nil || t != json.Delim('{') {
-		return err
-	}
-	var keys []string
-	for d.More() {
-		t, err := d.Token()
-		if err != nil {
-			return err
-		}
-		key := strings.ToLower(fmt.Sprint(t))
-		if slices.Contains(keys, key) {
-			return fmt.Errorf("the key %q is repeated", t)
-		}
-		keys = append(keys, key)
-		if err := checkUniqueKeys(d); err != nil {
-			return err
-		}
-	}
-	_, err := d.Token()
-	return err
 }

@@ -48,14 +48,16 @@ func TestProblemsInSideFilesNameFileAndLine(t *testing.T) {
 		{`{"name": "b", "login": "ann"}`, expectEntry, "users.jsonl:1:1: users ann and b have the same SASL user name"},
 		{`{"name": "a/b"}`, expectEntry, "the key login takes"},
 		{`{"name": "b", "pasword": "x"}`, expectEntry, `users.jsonl:1:1: unknown field "pasword"`},
-		{userEntry, expectEntry + "\n" + expectEntry[:30], "expect.jsonl:2:1: unexpected EOF"},
-		{userEntry, expectEntry + expectEntry, "expect.jsonl:1:1: text follows the object"},
+		{userEntry, expectEntry + "\n" + expectEntry[:30], "expect.jsonl:2:1: the JSON is cut off"},
+		{userEntry, expectEntry + expectEntry, "expect.jsonl:1:1: invalid JSON: unexpected text after the document"},
 		{userEntry, strings.Replace(expectEntry, "10.1.", "10.2.", 1), "expect.jsonl:1:1: 10.2.0.1 is in no subnet"},
 		{userEntry, strings.Repeat("x", maxLineBytes+1), "expect.jsonl:1:1: the line is longer"},
 		{userEntry, "{\xfc", "expect.jsonl:1:1: the line is not UTF-8"},
 		{userEntry, "\xff\xfe{", "expect.jsonl:1:1: the line is not valid UTF-16"},
 		{userEntry, expectEntry + "\n{\x00", "expect.jsonl:2:1: the line has a zero byte"},
 		{userEntry, strings.Replace(expectEntry, `"deny"`, `"deny", "READ": "allow"`, 1), `the key "READ" is repeated`},
+		{userEntry, strings.Replace(expectEntry, `"deny"`, `"deny", "read": "allow"`, 1), "the operation READ is repeated"},
+		{`{"name": "b", "Name": "c"}`, expectEntry, `users.jsonl:1:1: the key "Name" is repeated`},
 		{userEntry, "\n", "expect.jsonl is empty"},
 	} {
 		if _, err := parseWithSideFiles(t, test.users, test.expect); err == nil || !strings.Contains(err.Error(), test.want) {

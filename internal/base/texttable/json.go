@@ -2,11 +2,17 @@ package texttable
 
 import (
 	"bytes"
+	"cmp"
+	jsonv1 "encoding/json"
 	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"regexp"
+	"strings"
+	"time"
 )
 
 // ErrJSONCutOff is the mistake of a text that ends before its JSON value does.
@@ -15,9 +21,57 @@ var ErrJSONCutOff = errors.New("the JSON is cut off: save it again")
 // quotedEscape matches the part of a string that the decoder quotes in its error. It may belong to a password.
 var quotedEscape = regexp.MustCompile(`(escape sequence|surrogate pair) .* in string`)
 
-// JSONMistake returns the first mistake of a text that a decoder has refused as one JSON value, and the offset of the
-// byte that has it. The errors and offsets of package json depend on which of its methods met the mistake.
-func JSONMistake(text []byte) (offset int, mistake error) {
+// JSONOptions returns the options for reading a user's file with encoding/json/v2. A repeated key is an error. All else
+// is read as encoding/json writes and reads it: a field's name may have any case, and a duration is in nanoseconds.
+func JSONOptions() json.Options {
+	return json.JoinOptions(
+		jsonv1.DefaultOptionsV1(), jsontext.AllowDuplicateNames(false), jsonv1.ReportErrorsWithLegacySemantics(false))
+}
+
+// JSONMistake words the error with which a decoder has refused a text as one JSON value, and returns the offset of the
+// byte that has the mistake. The decoder's own words name Go types, and may quote a password.
+func JSONMistake(text []byte, refusal error) (offset int, mistake error) {
+	if e, ok := errors.AsType[*jsontext.SyntacticError](refusal); ok && errors.Is(e, jsontext.ErrDuplicateName) {
+		return int(e.ByteOffset), fmt.Errorf("the key %.40q is repeated", e.JSONPointer.LastToken())
+	}
+	e, ok := errors.AsType[*json.SemanticError](refusal)
+	switch {
+	case !ok:
+		return syntaxMistake(text)
+	case errors.Is(e, json.ErrUnknownName):
+		return int(e.ByteOffset), fmt.Errorf("unknown field %.40q", e.JSONPointer.LastToken())
+	}
+	return int(e.ByteOffset), fmt.Errorf("%s has an invalid value (%s)", lastKey(e.JSONPointer), describeValue(e))
+}
+
+// lastKey names the innermost field of a path, which also has the indexes of arrays.
+func lastKey(path jsontext.Pointer) string {
+	name := "the entry"
+	for token := range path.Tokens() {
+		if strings.Trim(token, "0123456789") != "" {
+			name = fmt.Sprintf("%.40q", token)
+		}
+	}
+	return name
+}
+
+// describeValue returns the kind of a refused value. It shows only a number that is out of range.
+func describeValue(e *json.SemanticError) string {
+	kinds := map[jsontext.Kind]string{'"': "string", '0': "number", '{': "object", '[': "array", 't': "boolean", 'f': "boolean"}
+	kind := cmp.Or(kinds[e.JSONKind], "wrong type")
+	switch {
+	case e.GoType != nil && e.GoType.Kind() == reflect.String:
+		return kind + " instead of a string"
+	case e.GoType == reflect.TypeFor[time.Time]():
+		return kind + " instead of a time such as 2026-01-02T15:04:05Z"
+	case e.JSONKind == '0' && len(e.JSONValue) > 0:
+		return fmt.Sprintf("%s %.40s", kind, e.JSONValue)
+	}
+	return kind
+}
+
+// syntaxMistake finds the first mistake again, because a decoder's errors and offsets depend on which of its methods met it.
+func syntaxMistake(text []byte) (offset int, mistake error) {
 	const space = " \t\r\n"
 	d := jsontext.NewDecoder(bytes.NewReader(text), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	_, err := d.ReadValue()

@@ -2,11 +2,10 @@ package snapshot
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
-	"io"
-	"slices"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/texttable"
@@ -81,7 +80,7 @@ type parser struct {
 	text    []byte
 	start   int // of the current document
 	line    int // the number of line ends before start
-	decoder *json.Decoder
+	decoder *jsontext.Decoder
 }
 
 // advance moves start forward.
@@ -110,7 +109,7 @@ func (p *parser) document() (*document, error) {
 	if rest[0] != '{' {
 		return nil, p.at(0, fmt.Errorf("not a snapshot: want a JSON object, found other text: %s, without its standard error", source))
 	}
-	p.decoder = json.NewDecoder(bytes.NewReader(rest))
+	p.decoder = jsontext.NewDecoder(bytes.NewBuffer(rest), texttable.JSONOptions())
 	d := &document{name: fmt.Sprintf("%s:%d", p.name, p.line+1)}
 	if err := p.members(d); err != nil {
 		return nil, err
@@ -126,73 +125,66 @@ func (p *parser) document() (*document, error) {
 
 // members reads an object from its opening brace to its closing one.
 func (p *parser) members(d *document) error {
-	if _, err := p.decoder.Token(); err != nil {
-		return p.invalid(0, err)
+	if _, err := p.decoder.ReadToken(); err != nil {
+		return p.invalid(err)
 	}
-	keys := map[json.Token]bool{}
 	for {
 		offset := p.decoder.InputOffset()
-		key, err := p.decoder.Token()
+		key, err := p.decoder.ReadToken()
 		switch {
 		case err != nil:
-			return p.invalid(offset, err)
-		case key == json.Delim('}'):
+			return p.invalid(err)
+		case key.Kind() == '}':
 			return nil
-		case keys[key]:
-			return p.at(offset, fmt.Errorf("the key %.40q is repeated: put the documents one after another, each in its own braces", key))
 		}
-		keys[key] = true
-		if err := p.member(d, key, offset); err != nil {
+		if err := p.member(d, key.String(), offset); err != nil {
 			return err
 		}
 	}
 }
 
-func (p *parser) member(d *document, key json.Token, offset int64) error {
-	var into any = &json.RawMessage{}
-	switch key {
-	case "connections":
+func (p *parser) member(d *document, key string, offset int64) error {
+	switch {
+	case key == "connections":
 		return p.rows(d, offset)
-	case "groupBy", "groups":
+	case key == "groupBy", key == "groups":
 		return p.at(offset, errors.New("not a snapshot: this is the output of --group-by, which has counts only: list the connections without it"))
-	case "snapshots":
+	case key == "snapshots":
 		return p.at(offset, errors.New("not a snapshot: this is the output of --snapshot: give the files that it was read from"))
-	case "total":
-		into = &d.total
-	case "errors":
-		into = &d.errors
-	case "sources":
-		into = &d.sources
-	case "processes":
-		into = &d.processes
-	case "coverage":
-		into = &d.coverage
-	case "filters":
-		into = &d.filters
-	case "recording":
-		into = &d.recording
-	}
-	if err := p.decoder.Decode(into); err != nil {
-		return p.invalid(offset, err)
-	}
-	if raw, ok := into.(*json.RawMessage); ok && key == "brokers" && (*raw)[0] == '[' {
+	case key == "brokers" && p.decoder.PeekKind() == '[':
 		return p.at(offset, errClosed) // even without rows
+	}
+	fields := map[string]any{
+		"connections": nil, "total": &d.total, "errors": &d.errors, "sources": &d.sources, "processes": &d.processes,
+		"coverage": &d.coverage, "filters": &d.filters, "recording": &d.recording,
+	}
+	var err error
+	switch into, isKnown := fields[strings.ToLower(key)]; {
+	case !isKnown:
+		err = p.decoder.SkipValue()
+	case key != strings.ToLower(key):
+		return p.at(offset, fmt.Errorf("the key %q must be in lower case: %s", key, source))
+	default:
+		err = json.UnmarshalDecode(p.decoder, into)
+	}
+	if err != nil {
+		return p.invalid(err)
 	}
 	return nil
 }
 
 func (p *parser) rows(d *document, offset int64) error {
-	switch first, err := p.decoder.Token(); {
+	switch first, err := p.decoder.ReadToken(); {
 	case err != nil:
-		return p.invalid(offset, err)
-	case first != json.Delim('['):
+		return p.invalid(err)
+	case first.Kind() != '[':
 		return p.at(offset, fmt.Errorf("not a snapshot: connections is not a list, as in the output of connections watch: %s", source))
 	}
-	for d.listed = true; p.decoder.More(); {
+	for d.listed = true; p.decoder.PeekKind() != ']'; {
 		offset = p.decoder.InputOffset()
 		var given jsonRow
-		if err := p.decoder.Decode(&given); err != nil {
-			return p.invalid(offset, err)
+		if err := json.UnmarshalDecode(p.decoder, &given); err != nil {
+			return p.invalid(err)
 		}
 		r, err := given.row()
 		if err != nil {
@@ -201,32 +193,20 @@ func (p *parser) rows(d *document, offset int64) error {
 		r.fullRow = given.whole(&r.Connection)
 		d.rows = append(d.rows, r)
 	}
-	if _, err := p.decoder.Token(); err != nil {
-		return p.invalid(p.decoder.InputOffset(), err)
+	if _, err := p.decoder.ReadToken(); err != nil {
+		return p.invalid(err)
 	}
 	return nil
 }
 
-// invalid describes an error of the decoder in the value that begins at offset.
-func (p *parser) invalid(offset int64, err error) error {
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return p.at(offset, fmt.Errorf("%s has an invalid value (%s): %s", fieldName(wrong.Field), wrong.Value, source))
+// invalid describes an error of the decoder in the current document.
+func (p *parser) invalid(err error) error {
+	text := p.text[p.start:]
+	offset, mistake := texttable.JSONMistake(text, err)
+	if _, isWrongValue := errors.AsType[*json.SemanticError](err); isWrongValue {
+		mistake = fmt.Errorf("%w: %s", mistake, source)
+	} else if errors.Is(err, jsontext.ErrDuplicateName) && p.decoder.StackDepth() == 1 {
+		mistake = fmt.Errorf("%w: put the documents one after another, each in its own braces", mistake)
 	}
-	_, isSyntax := errors.AsType[*json.SyntaxError](err)
-	isCutOff := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-	if !isSyntax && !isCutOff { // a type has refused its value
-		return p.at(offset, fmt.Errorf("invalid JSON: %w", err))
-	}
-	at, mistake := texttable.JSONMistake(p.text[p.start:])
-	return fmt.Errorf("%s:%d: %w", p.name, p.line+texttable.LineAt(p.text[p.start:], at), mistake)
-}
-
-// fieldName returns the last name in a path such as "errors.0.nodeId", which also has the indexes of arrays.
-func fieldName(path string) string {
-	for _, part := range slices.Backward(strings.Split(path, ".")) {
-		if strings.Trim(part, "0123456789") != "" {
-			return part
-		}
-	}
-	return "the entry"
+	return fmt.Errorf("%s:%d: %w", p.name, p.line+texttable.LineAt(text, offset), mistake)
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -77,7 +78,7 @@ func EscapeJSON(doc []byte) []byte {
 	return out
 }
 
-// syntaxError reports invalid JSON, or a value of the wrong kind, at a byte offset in the file.
+// syntaxError reports invalid JSON, a repeated key or a value of the wrong kind, at a byte offset in the file.
 type syntaxError struct {
 	offset int
 	err    error
@@ -89,8 +90,8 @@ func (e *syntaxError) Unwrap() error { return e.err }
 
 // newSyntaxError returns the first mistake of a text that a JSON decoder has refused. The start parameter is the offset
 // of the text in the file.
-func newSyntaxError(text []byte, start int) *syntaxError {
-	offset, err := texttable.JSONMistake(text)
+func newSyntaxError(text []byte, start int, refusal error) *syntaxError {
+	offset, err := texttable.JSONMistake(text, refusal)
 	return &syntaxError{start + offset, err}
 }
 
@@ -108,36 +109,36 @@ func forEachMember(text []byte, start int, visit func(string, []byte, int)) *syn
 
 // forEachChild implements [forEachElement] and [forEachMember]. The text must be a single JSON value that starts with
 // the given opening bracket. For the elements of an array, the key passed to visit is "".
-func forEachChild(text []byte, start int, opening json.Delim, visit func(string, []byte, int)) *syntaxError {
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	token, err := decoder.Token()
+func forEachChild(text []byte, start int, opening jsontext.Kind, visit func(string, []byte, int)) *syntaxError {
+	decoder := jsontext.NewDecoder(bytes.NewBuffer(text), texttable.JSONOptions()) // it reads a Buffer in place
+	token, err := decoder.ReadToken()
 	if err != nil {
-		return newSyntaxError(text, start)
+		return newSyntaxError(text, start, err)
 	}
-	if token != opening {
+	if token.Kind() != opening {
 		return &syntaxError{start, fmt.Errorf("want %v", opening)}
 	}
-	for decoder.More() {
+	for decoder.PeekKind() != '}' && decoder.PeekKind() != ']' {
 		key := ""
 		if opening == '{' {
-			if token, err = decoder.Token(); err != nil {
-				return newSyntaxError(text, start)
+			if token, err = decoder.ReadToken(); err != nil {
+				return newSyntaxError(text, start, err)
 			}
-			key, _ = token.(string)
+			key = token.String()
 		}
-		var part json.RawMessage
-		if err = decoder.Decode(&part); err != nil {
-			return newSyntaxError(text, start)
+		var part jsontext.Value
+		if part, err = decoder.ReadValue(); err != nil {
+			return newSyntaxError(text, start, err)
 		}
 		partEnd := start + int(decoder.InputOffset())
 		visit(key, part, partEnd-len(part))
 	}
 	// Read the closing bracket, which must be followed by the end of the text.
-	if _, err = decoder.Token(); err != nil {
-		return newSyntaxError(text, start)
+	if _, err = decoder.ReadToken(); err != nil {
+		return newSyntaxError(text, start, err)
 	}
-	if _, err = decoder.Token(); !errors.Is(err, io.EOF) {
-		return newSyntaxError(text, start)
+	if _, err = decoder.ReadToken(); !errors.Is(err, io.EOF) {
+		return newSyntaxError(text, start, err)
 	}
 	return nil
 }

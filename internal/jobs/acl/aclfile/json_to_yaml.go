@@ -22,7 +22,7 @@ func (y *yamlReader) forEachJSONDocument(text []byte, f func(root *yaml.Node)) {
 		start := int(d.InputOffset())
 		if err := d.Decode(&document); err != nil {
 			if !errors.Is(err, io.EOF) {
-				y.reportJSONError(&lines, newSyntaxError(text[start:], start))
+				y.reportJSONError(&lines, newSyntaxError(text[start:], start, err))
 			}
 			return
 		}

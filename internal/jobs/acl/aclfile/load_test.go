@@ -160,6 +160,8 @@ func TestAFileThatWouldBeReadInPartIsRefused(t *testing.T) {
 		"aiven.tfstate":      {terraformState(annReadsTF, `{"type":"aiven_kafka_acl"}`), `:2: the ACLs in "aiven_kafka_acl" resources cannot be read`},
 		"manifest.tfstate":   {terraformState(annReadsTF, `{"type":"kubernetes_manifest","instances":[{"kind":"KafkaUser"}]}`), list},
 		"flat.tfstate":       {terraformState(annReadsTF, `{"type":"kafka_acl","instances":[{"attributes_flat":{}}]}`), `has no "attributes"`},
+		"key-twice.tfstate":  {terraformState(annReadsTF, `{"type":"kafka_acl","type":"other"}`), `:2: the key "type" is repeated`},
+		"two-cases.tfstate":  {terraformState(annReadsTF, `{"type":"kafka_acl","Type":"other"}`), `:2: the key "Type" is repeated`},
 		"two-clouds.tfstate": {terraformState(confluentResource("lkc-1", "User:a"), confluentResource("lkc-2", "User:a")), `several Kafka clusters: "lkc-1", "lkc-2"`},
 	} {
 		if file, err := Load(strings.NewReader(test.text), name, ""); err == nil || !strings.Contains(err.Error(), test.want) {

@@ -2,13 +2,14 @@ package aclfile
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/v2"
 	"io"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
 // kafkaACL holds the attributes of a kafka_acl resource of the provider Mongey/kafka.
@@ -120,6 +121,16 @@ func (s *stateReader) rejectOnError(err *syntaxError) {
 	}
 }
 
+// unmarshal decodes a part of the file that begins on a line. If that fails, it rejects the file and returns false.
+func (s *stateReader) unmarshal(line int, part []byte, into any) bool {
+	err := json.Unmarshal(part, into, texttable.JSONOptions())
+	if err != nil {
+		offset, mistake := texttable.JSONMistake(part, err)
+		s.reject(line-1+texttable.LineAt(part, offset), "%v", mistake)
+	}
+	return err == nil
+}
+
 // readResource reads one Terraform resource, which begins at the offset start in the file. It skips data sources.
 func (s *stateReader) readResource(resource []byte, start int) {
 	if s.stopped() {
@@ -131,8 +142,7 @@ func (s *stateReader) readResource(resource []byte, start int) {
 		Mode     string `json:"mode"`
 		Provider string `json:"provider"`
 	}
-	if err := json.Unmarshal(resource, &header); err != nil {
-		s.reject(line, "%v", err)
+	if !s.unmarshal(line, resource, &header) {
 		return
 	}
 	switch {
@@ -216,8 +226,7 @@ func (s *stateReader) withMember(object []byte, start int, name string, f func([
 // readConfluentACL adds the ACL of a confluent_kafka_acl instance, and records its cluster in the [Set].
 func (s *stateReader) readConfluentACL(line int, attributes []byte) {
 	var a confluentACL
-	if err := json.Unmarshal(attributes, &a); err != nil {
-		s.reject(line, "%v", err)
+	if !s.unmarshal(line, attributes, &a) {
 		return
 	}
 	if len(a.Cluster) > 0 {
@@ -231,8 +240,7 @@ func (s *stateReader) readConfluentACL(line int, attributes []byte) {
 // readKafkaACL adds the ACL of a kafka_acl instance.
 func (s *stateReader) readKafkaACL(line int, attributes []byte) {
 	var a kafkaACL
-	if err := json.Unmarshal(attributes, &a); err != nil {
-		s.reject(line, "%v", err)
+	if !s.unmarshal(line, attributes, &a) {
 		return
 	}
 	r := rawACL{a.Type, a.Name, a.Pattern, a.Principal, a.Host, a.Operation, a.Permission}

@@ -2,8 +2,8 @@ package tfplan
 
 import (
 	"bytes"
-	"encoding/json"
-	"errors"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"fmt"
 	"regexp"
 	"slices"
@@ -19,9 +19,9 @@ type document struct {
 	Errored       bool   `json:"errored"`
 	Complete      *bool  `json:"complete"` // nil from OpenTofu, and before Terraform 1.8
 
-	Changes  []resourceChange  `json:"resource_changes"`
-	Deferred []json.RawMessage `json:"deferred_changes"`
-	Actions  []json.RawMessage `json:"action_invocations"`
+	Changes  []resourceChange `json:"resource_changes"`
+	Deferred []jsontext.Value `json:"deferred_changes"`
+	Actions  []jsontext.Value `json:"action_invocations"`
 
 	// PriorState is the state after the refresh, so it includes what has changed outside of Terraform.
 	PriorState struct {
@@ -59,12 +59,12 @@ type resourceChange struct {
 // change is what the plan does to an instance. The last three fields mirror the values, with true for each that they
 // apply to.
 type change struct {
-	Actions         []string        `json:"actions"`
-	Before          json.RawMessage `json:"before"`
-	After           json.RawMessage `json:"after"`
-	AfterUnknown    any             `json:"after_unknown"`
-	BeforeSensitive any             `json:"before_sensitive"`
-	AfterSensitive  any             `json:"after_sensitive"`
+	Actions         []string       `json:"actions"`
+	Before          jsontext.Value `json:"before"`
+	After           jsontext.Value `json:"after"`
+	AfterUnknown    any            `json:"after_unknown"`
+	BeforeSensitive any            `json:"before_sensitive"`
+	AfterSensitive  any            `json:"after_sensitive"`
 }
 
 func (c *change) does(action string) bool { return slices.Contains(c.Actions, action) }
@@ -82,8 +82,8 @@ type stateModule struct {
 type stateResource struct {
 	resource
 
-	Values    json.RawMessage `json:"values"`
-	Sensitive any             `json:"sensitive_values"`
+	Values    jsontext.Value `json:"values"`
+	Sensitive any            `json:"sensitive_values"`
 }
 
 // allResources returns the resources of the module and of those below it.
@@ -106,8 +106,8 @@ type configModule struct {
 }
 
 type repetition struct {
-	Count   json.RawMessage `json:"count_expression"`
-	ForEach json.RawMessage `json:"for_each_expression"`
+	Count   jsontext.Value `json:"count_expression"`
+	ForEach jsontext.Value `json:"for_each_expression"`
 }
 
 func (r *repetition) isRepeated() bool { return r.Count != nil || r.ForEach != nil }
@@ -123,8 +123,8 @@ type block struct {
 	resource
 	repetition
 
-	ProviderKey  string            `json:"provider_config_key"`
-	Provisioners []json.RawMessage `json:"provisioners"`
+	ProviderKey  string           `json:"provider_config_key"`
+	Provisioners []jsontext.Value `json:"provisioners"`
 
 	mayHaveNoInstance bool
 }
@@ -158,12 +158,9 @@ func decode(name string, content []byte) (*document, error) {
 		return nil, err
 	}
 	var d document
-	if err = json.Unmarshal(text, &d); err != nil {
-		if _, ok := errors.AsType[*json.SyntaxError](err); ok {
-			offset, mistake := texttable.JSONMistake(text)
-			return nil, fmt.Errorf("%s:%d: invalid Terraform plan: %w. %s", name, texttable.LineAt(text, offset), mistake, Advice)
-		}
-		return nil, fmt.Errorf("%s: invalid Terraform plan: %w. %s", name, err, Advice)
+	if err = json.Unmarshal(text, &d, texttable.JSONOptions()); err != nil {
+		offset, mistake := texttable.JSONMistake(text, err)
+		return nil, fmt.Errorf("%s:%d: invalid Terraform plan: %w. %s", name, texttable.LineAt(text, offset), mistake, Advice)
 	}
 	if major, _, _ := strings.Cut(d.FormatVersion, "."); major != "0" && major != "1" {
 		return nil, fmt.Errorf("%s: the plan has format_version %.20q (supported: 0.x and 1.x). %s",

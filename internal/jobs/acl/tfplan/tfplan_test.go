@@ -216,6 +216,9 @@ func TestUnusablePlanIsRefusedAsAPlan(t *testing.T) {
 		`{"format_version": "1.2", "resource_changes": [`:                    true,
 		`{"format_version": "2.0", "resource_changes": []}`:                  true,
 		`{"format_version": "1.2", "resource_changes": [], "errored": true}`: true,
+
+		`{"format_version": "1.2", "resource_changes": [], "Errored": true}`:                   true,
+		`{"format_version": "1.2", "resource_changes": [], "errored": true, "errored": false}`: true,
 	} {
 		_, err := tfplan.Read(strings.NewReader(text), "plan.json", nil)
 		if err == nil || errors.Is(err, tfplan.ErrNotAPlan) == isPlan {

@@ -142,7 +142,9 @@ func TestASavedRunIsReadHoweverItWasStoredOrRefusedWithTheCause(t *testing.T) {
 		"empty":           {"", "the file is empty"},
 		"several runs":    {"[" + text + "]", "JSON array"},
 		"cut off":         {strings.Join(strings.SplitAfter(text, "\n")[:4], ""), "line 4: the JSON is cut off"},
-		"quoted number":   {strings.Replace(text, `"cpus": 2`, `"cpus": "2"`, 1), `line 8: unexpected string in "host.cpus"`},
+		"quoted number":   {strings.Replace(text, `"cpus": 2`, `"cpus": "2"`, 1), `line 8: "cpus" has an invalid value (string)`},
+		"repeated key":    {strings.Replace(text, `"cpus": 2`, `"cpus": 2, "cpus": 8`, 1), `line 8: the key "cpus" is repeated`},
+		"another case":    {strings.Replace(text, `"verdict"`, `"Verdict"`, 1), ""},
 		"no programs":     {strings.Replace(text, `"programs"`, `"x"`, 1), "target.programs"},
 	} {
 		path := filepath.Join(t.TempDir(), "run.json")

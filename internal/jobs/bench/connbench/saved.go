@@ -2,7 +2,7 @@ package connbench
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -44,15 +44,9 @@ func decodeResult(text []byte) (*Result, error) {
 		return nil, errors.New("the file holds a JSON array: " + want)
 	}
 	var r Result
-	if err := json.Unmarshal(text, &r); err != nil {
-		if _, ok := errors.AsType[*json.SyntaxError](err); ok {
-			offset, mistake := texttable.JSONMistake(text)
-			return nil, fmt.Errorf("line %d: %w", texttable.LineAt(text, offset), mistake)
-		}
-		if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			return nil, fmt.Errorf("line %d: unexpected %s in %q: %s", texttable.LineAt(text, int(e.Offset)), e.Value, e.Field, want)
-		}
-		return nil, err
+	if err := json.Unmarshal(text, &r, texttable.JSONOptions()); err != nil {
+		offset, mistake := texttable.JSONMistake(text, err)
+		return nil, fmt.Errorf("line %d: %w: %s", texttable.LineAt(text, offset), mistake, want)
 	}
 	switch {
 	case r.Schema != Schema:
