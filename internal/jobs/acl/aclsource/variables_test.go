@@ -35,6 +35,16 @@ func TestScriptIsNotReadInFullIfItsCallerMayReplaceADefault(t *testing.T) {
 	}
 }
 
+func TestScriptIsNotReadInFullIfAContainersCommandMayReplaceADefault(t *testing.T) {
+	const services = "services:\n  init:\n    image: x\n    volumes: [./grant.sh:/grant.sh]\n    command: "
+	for command, isReadInFull := range map[string]bool{"/grant.sh payments": false, "/grant.sh": true} {
+		t.Run(command, func(t *testing.T) {
+			tree(t, "grant.sh", grantOnTopic+"${1:-orders}\n", "compose.yaml", services+command+"\n")
+			wantReadInFull(t, isReadInFull)
+		})
+	}
+}
+
 func TestCommandIsNotReadInFullIfComposeMayStartWithItsVariable(t *testing.T) {
 	const services = "services:\n  init:\n    image: x\n    command: " + grantOnTopic + "${TOPIC:-orders}\n"
 	for name, c := range map[string]struct {
