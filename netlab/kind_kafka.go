@@ -84,6 +84,9 @@ func (kafkaKind) command(dir labDir, s *labState, n *topology.Node) (program, er
 	}
 	getenv := kafkaGetenv(n)
 	options := append(kafkahome.Options(getenv), "-javaagent:"+dir.path("nodes", n.Name, agentJar))
+	if s.KafkaRecording != "" {
+		options = kafkahome.RecordingOptions(s.KafkaRecording)
+	}
 	readyMessage := ""
 	// A custom logging configuration may omit the ready message, so wait for that message only with the lab's
 	// configuration.

@@ -57,6 +57,9 @@ type labState struct {
 	// Sources is the result of [topology.Lab.ClientSources]. The owner cannot compute it, because Lab is stored
 	// without its scenario.
 	Sources int `json:"sources,omitempty"`
+	// CachedStarts and KafkaRecording are those of [Options].
+	CachedStarts   CachedStarts `json:"cachedStarts,omitempty"`
+	KafkaRecording string       `json:"kafkaRecording,omitempty"`
 }
 
 // Skipped describes an address or prefix of the lab file that was left out because IPv6 is not available.

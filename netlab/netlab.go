@@ -48,6 +48,11 @@ type Options struct {
 	Temporary bool
 	// Creator, if not 0, is the ID of the process that a temporary lab is tied to, in place of the calling process.
 	Creator int
+	// CachedStarts are the starts of Kafka nodes that use Java's ahead-of-time cache. The default is none.
+	CachedStarts CachedStarts
+	// KafkaRecording, if not empty, is where the lab's only Kafka node leaves the recording from which that cache is
+	// made, when it stops. The node then has the default JVM options, and no agent.
+	KafkaRecording string
 }
 
 func (o Options) labDir(name string) labDir {
@@ -196,6 +201,8 @@ func (dir labDir) startExisting(ctx context.Context, lab *topology.Lab, o Option
 // drops IPv6 from the topology if IPv6 is not available, and locates the release of each Kafka node.
 func (dir labDir) create(ctx context.Context, lab *topology.Lab, o Options) error {
 	state := &labState{Asked: lab, Lab: lab, Binary: o.Binary, Since: time.Now(), Sources: lab.ClientSources()}
+	state.CachedStarts = o.CachedStarts
+	state.KafkaRecording = o.KafkaRecording
 	if o.Temporary {
 		state.Creator = cmp.Or(o.Creator, os.Getpid())
 		state.CreatorNamespace = pidNamespace()

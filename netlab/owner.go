@@ -310,6 +310,7 @@ func (o *Owner) prepareNode(n *topology.Node, ns *netns.Handle, kernelSocket str
 	}
 	p.restorePriority = o.restorePriority
 	p.kernelSocket = kernelSocket
+	p.cachedStarts = o.state.CachedStarts
 	if p.program, err = kind.command(o.dir, o.state, n); err != nil {
 		return nil, fmt.Errorf("prepare node %s: %w", n.Name, err)
 	}
@@ -605,6 +606,7 @@ func (o *Owner) status() *Status {
 		n.LogStart = p.logStart
 		if p.cmd != nil && p.exited != nil && !isClosed(p.exited) {
 			n.PID = p.cmd.Process.Pid
+			n.AOTCache = p.hasCache
 		}
 		p.mu.Unlock()
 	}

@@ -19,7 +19,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/netns"
 	"github.com/brokerlab/brokerlab/internal/base/rootless"
-	"github.com/brokerlab/brokerlab/internal/kafka/requestlog"
+	"github.com/brokerlab/brokerlab/internal/kafka/jvmlog"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -32,6 +32,7 @@ type nodeProcess struct {
 	mountView    netns.View
 	cgroupPath   cgroup
 	kernelSocket string // the path of the socket from which a broker reads the kernel's counts
+	cachedStarts CachedStarts
 	// restorePriority, if not nil, keeps the program from inheriting the owner's raised priority.
 	restorePriority func() error
 
@@ -41,6 +42,7 @@ type nodeProcess struct {
 	mu         sync.Mutex // guards the fields below
 	cmd        *exec.Cmd
 	logStart   int64         // the log offset at which the output of the latest start begins
+	hasCache   bool          // the latest start had Java's ahead-of-time cache
 	exited     chan struct{} // closed when the program has exited; nil before the first start
 	lastChange time.Time     // the time of the last start or exit
 	state      string
@@ -102,8 +104,9 @@ func (p *nodeProcess) launch(ctx context.Context) error {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		return p.ns.Start(p.mountView, func() error { return p.startOnThread(cmd) })
 	}
+	cacheOptions := p.cacheOptions(ctx)
 	if p.program.setupCommands != nil {
-		err = p.runSetupCommands(ctx, startCmd)
+		err = p.runSetupCommands(ctx, cacheOptions, startCmd)
 		if err != nil {
 			return err
 		}
@@ -112,7 +115,7 @@ func (p *nodeProcess) launch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cmd := p.command()
+	cmd := p.command(withOptions(p.program.args, cacheOptions))
 	if err := startCmd(cmd, log); err != nil {
 		return err
 	}
@@ -120,6 +123,7 @@ func (p *nodeProcess) launch(ctx context.Context) error {
 	p.mu.Lock()
 	p.cmd = cmd
 	p.logStart = logStart
+	p.hasCache = cacheOptions != nil
 	p.exited = exited
 	p.lastChange = time.Now()
 	p.state = StateRunning
@@ -141,8 +145,7 @@ func (p *nodeProcess) launch(ctx context.Context) error {
 
 // command returns the command for the node's program. If the node has an open-files limit, a shell sets it and then
 // executes the program.
-func (p *nodeProcess) command() *exec.Cmd {
-	args := p.program.args
+func (p *nodeProcess) command(args []string) *exec.Cmd {
 	cmd := exec.Command(args[0], args[1:]...) //nolint:gosec,noctx // this function exists to run the lab file's command, which must outlive any context
 	// Resolve the path here, because the shell below would search the node's PATH.
 	path := cmd.Path
@@ -184,12 +187,15 @@ func (p *nodeProcess) startOnThread(cmd *exec.Cmd) error {
 
 // runSetupCommands runs the program's setup commands in order, using startCmd. A command is killed when ctx ends. Its
 // output is discarded unless it fails, in which case the error includes the last lines.
-func (p *nodeProcess) runSetupCommands(ctx context.Context, startCmd func(*exec.Cmd, io.Writer) error) error {
+func (p *nodeProcess) runSetupCommands(
+	ctx context.Context, cacheOptions []string, startCmd func(*exec.Cmd, io.Writer) error,
+) error {
 	commands, err := p.program.setupCommands()
 	if err != nil {
 		return err
 	}
 	for _, args := range commands {
+		args = withOptions(args, cacheOptions)
 		var out bytes.Buffer
 		cmd := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // the command comes from the node's kind
 		if err := startCmd(cmd, &out); err != nil {
@@ -343,22 +349,13 @@ func logTailFrom(path string, offset int64) string {
 	return formatTail(text, filepath.Base(filepath.Dir(path))+"/"+filepath.Base(path))
 }
 
-// formatTail formats the last lines of text as a suffix for an error message, in which label names their source. It
-// omits the frames of Java stack traces, and starts at Kafka's fatal error if the lines of its shutdown would hide that.
+// formatTail formats the last lines of text as a suffix for an error message, in which label names their source.
 func formatTail(text []byte, label string) string {
 	const maxBytes, maxLines = 16 << 10, 12
 	if len(text) == 0 {
 		return ""
 	}
-	tail := requestlog.Remove(string(text[max(0, len(text)-maxBytes):]))
-	lines := strings.Split(strings.TrimSpace(tail), "\n")
-	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(line, "\tat ") })
-	first := max(0, len(lines)-maxLines)
-	isFatal := func(line string) bool { return strings.Contains(line, "ERROR Exiting Kafka due to fatal exception") }
-	if fatal := slices.IndexFunc(lines[:first], isFatal); fatal >= 0 {
-		first = fatal
-	}
-	lines = lines[first:min(first+maxLines, len(lines))]
+	lines := jvmlog.Tail(string(text[max(0, len(text)-maxBytes):]), maxLines)
 	return fmt.Sprintf("; the end of %s:\n  %s", label, strings.Join(lines, "\n  "))
 }
 

@@ -60,6 +60,8 @@ type NodeStatus struct {
 	Log         string           `json:"log"` // the path of the node's log
 	// LogStart is the offset in Log at which the output of the latest start begins.
 	LogStart int64 `json:"logStart,omitempty"`
+	// AOTCache is set if the running Kafka was started with Java's ahead-of-time cache.
+	AOTCache bool `json:"aotCache,omitempty"`
 }
 
 // ListenerStatus describes a broker's listener.

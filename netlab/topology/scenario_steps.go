@@ -13,7 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/step/condition"
 )
 
-const defaultStepTimeout = 30 * time.Second
+// DefaultStepTimeout is the timeout of a step that sets none.
+const DefaultStepTimeout = 30 * time.Second
 
 // stepResolver resolves the steps in order. It tracks the lab's state from step to step, so that it can reject actions
 // that would have no effect.
@@ -87,7 +88,7 @@ func (r *stepResolver) resolveStep(path string, f *FileStep) Step {
 	r.checkKnown(path+".how", "way to disconnect", step.How, []string{"fin", "rst", "vanish"})
 	r.resolveNodeChange(path+".with", f.With, &step)
 	step.Exit = r.resolveExit(path, f, &step)
-	step.Timeout = r.parseDuration(path, "timeout", f.Timeout, defaultStepTimeout)
+	step.Timeout = r.parseDuration(path, "timeout", f.Timeout, DefaultStepTimeout)
 	step.For = r.parseDuration(path, "for", f.For, 0)
 	const isUntil = true
 	step.Until = r.resolveChecks(path+".until", f.Until, &step, isUntil)

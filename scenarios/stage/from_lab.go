@@ -23,7 +23,7 @@ import (
 // FromLab builds a stage from the topology of a lab file, under a generated lab name, and removes it when the spec
 // ends. It connects no admin client, so use only [Stage.Lab], [Stage.NewFleet] and [Stage.StartWorkers]. Unlike [New],
 // it returns an error if the lab cannot be built.
-func FromLab(ctx context.Context, lab *topology.Lab, progress func(string)) (*Stage, error) {
+func FromLab(ctx context.Context, lab *topology.Lab, cached netlab.CachedStarts, progress func(string)) (*Stage, error) {
 	binary, err := Binary(ctx)
 	if err != nil {
 		return nil, err
@@ -31,7 +31,7 @@ func FromLab(ctx context.Context, lab *topology.Lab, progress func(string)) (*St
 	watchInputs(lab)
 	renamed := *lab
 	renamed.Name = specLabs.Name(os.Getpid(), labCounter.Add(1))
-	options := netlab.Options{Binary: binary, Temporary: true, Progress: progress}
+	options := netlab.Options{Binary: binary, Temporary: true, Progress: progress, CachedStarts: cached}
 	s := &Stage{sharedState: &sharedState{}}
 	if s.lab, err = templab.Up(ctx, &renamed, options); err != nil {
 		return nil, err

@@ -32,7 +32,7 @@ func withFastJVMStart(n topology.FileNode) topology.FileNode {
 	n.Env = map[string]topology.Text{}
 	for name, options := range map[string]topology.Text{
 		"KAFKA_HEAP_OPTS":            "-Xms256m -Xmx1g",
-		"KAFKA_JVM_PERFORMANCE_OPTS": "-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xshare:auto -XX:-UsePerfData -Djava.awt.headless=true",
+		"KAFKA_JVM_PERFORMANCE_OPTS": "-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -Djava.awt.headless=true",
 	} {
 		if os.Getenv(name) == "" {
 			n.Env[name] = options

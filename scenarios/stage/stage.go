@@ -139,7 +139,8 @@ func (s *Stage) startLab(ctx context.Context, setup *settings) {
 	}
 	watchInputs(labTopology)
 	options := netlab.Options{
-		Binary: binary, Temporary: true, Progress: func(line string) { GinkgoWriter.Println(line) },
+		Binary: binary, Temporary: true, CachedStarts: netlab.FirstStart,
+		Progress: func(line string) { GinkgoWriter.Println(line) },
 	}
 	s.lab, err = netlab.Up(ctx, labTopology, options)
 	if err != nil {

@@ -117,7 +117,7 @@ func (r *run) setUp(ctx context.Context) error {
 		}
 	}
 	r.watcher.Progress("building the lab")
-	s, err := stage.FromLab(ctx, r.lab, r.watcher.Progress)
+	s, err := stage.FromLab(ctx, r.lab, cachedStarts(r.lab), r.watcher.Progress)
 	if err != nil {
 		return err
 	}

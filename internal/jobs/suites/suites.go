@@ -28,6 +28,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/selfstart"
 	"github.com/brokerlab/brokerlab/internal/observe/kip"
 	"github.com/brokerlab/brokerlab/internal/spec/failure"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -332,6 +333,17 @@ type Promise struct {
 	Name   string   `json:"name"`
 	Labels []string `json:"labels"`
 	Skips  string   `json:"skips,omitempty"` // why the spec is skipped against the target; empty if it is not
+}
+
+// KafkaNodes returns a node for each spec that starts the target, if that is Apache Kafka.
+func KafkaNodes(target stage.Product, specs []Promise) []*topology.Node {
+	var nodes []*topology.Node
+	for _, spec := range specs {
+		if target.IsKafka() && spec.Skips == "" {
+			nodes = append(nodes, &topology.Node{Kind: topology.Kafka, Version: target.Kafka, Home: target.Home})
+		}
+	}
+	return nodes
 }
 
 // List returns the specs that o selects, sorted by suite and name, without running them.

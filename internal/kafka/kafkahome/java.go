@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/jvmlog"
 )
 
 // Main classes of Kafka, with the scripts that run them.
@@ -29,7 +31,7 @@ const (
 	defaultPerformance = "-server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 " +
 		"-XX:+ExplicitGCInvokesConcurrent -Djava.awt.headless=true"
 	// toolOptions are for short-lived tools, where optimizing compilation does not pay off.
-	toolOptions = "-Xms64m -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xshare:auto -Djava.awt.headless=true"
+	toolOptions = "-Xms64m -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Djava.awt.headless=true"
 )
 
 // Options returns the JVM options for a broker. It reads the same variables as Kafka's scripts, in this order:
@@ -87,14 +89,20 @@ func CheckProgram(java string) error {
 
 // JavaRelease returns the feature release of a java program, such as 8 or 17, or 0 if it cannot be determined. It uses
 // -fullversion, which does not start a JVM.
-func JavaRelease(ctx context.Context, java string) int {
+func JavaRelease(ctx context.Context, java string) int { return releaseOf(fullVersion(ctx, java)) }
+
+func fullVersion(ctx context.Context, java string) string {
 	// Ignore the error: if java is broken, that shows when it is used to run Kafka.
 	out, _ := exec.CommandContext(ctx, java, "-fullversion").CombinedOutput()
-	match := regexp.MustCompile(`full version "(?:1\.)?(\d{1,4})`).FindSubmatch(out)
+	return string(out)
+}
+
+func releaseOf(fullVersion string) int {
+	match := regexp.MustCompile(`full version "(?:1\.)?(\d{1,4})`).FindStringSubmatch(fullVersion)
 	if match == nil {
 		return 0
 	}
-	release, _ := strconv.Atoi(string(match[1])) // the pattern matches only digits
+	release, _ := strconv.Atoi(match[1]) // the pattern matches only digits
 	return release
 }
 
@@ -136,12 +144,19 @@ func (h Home) Format(ctx context.Context, properties, clusterID, release string)
 	if err := CheckJava(); err != nil {
 		return err
 	}
-	argv := h.FormatCommand(properties, clusterID, release)
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // runs Kafka's own storage tool
+	if err := runTool(ctx, h.FormatCommand(properties, clusterID, release)); err != nil {
+		return fmt.Errorf("format the storage of %s: %w", properties, err)
+	}
+	return nil
+}
+
+// runTool runs a command line until ctx ends. Its error includes the end of the output.
+func runTool(ctx context.Context, argv []string) error {
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // runs Java with Kafka's jars
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := runInProcessGroup(ctx, cmd); err != nil {
-		return fmt.Errorf("format the storage of %s: %w%s", properties, err, formatOutputTail(out.Bytes()))
+		return fmt.Errorf("%w%s", err, formatOutputTail(out.Bytes()))
 	}
 	return nil
 }
@@ -169,19 +184,12 @@ func runInProcessGroup(ctx context.Context, cmd *exec.Cmd) error {
 	return err
 }
 
-// formatOutputTail formats the last lines of a tool's output as a suffix for an error message. It omits blank lines and
-// the frames of Java stack traces.
+// formatOutputTail formats the last lines of a tool's output as a suffix for an error message.
 func formatOutputTail(out []byte) string {
 	const maxLines = 8
-	var lines []string
-	for line := range strings.SplitSeq(string(out), "\n") {
-		line = strings.TrimSpace(line)
-		if line != "" && !strings.HasPrefix(line, "at ") {
-			lines = append(lines, line)
-		}
-	}
+	lines := jvmlog.Tail(string(out), maxLines)
 	if len(lines) == 0 {
 		return ""
 	}
-	return ":\n  " + strings.Join(lines[max(0, len(lines)-maxLines):], "\n  ")
+	return ":\n  " + strings.Join(lines, "\n  ")
 }

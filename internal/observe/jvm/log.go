@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
-	"github.com/brokerlab/brokerlab/internal/kafka/requestlog"
+	"github.com/brokerlab/brokerlab/internal/kafka/jvmlog"
 )
 
 // logFile is a regular file that a process writes its log to.
@@ -37,9 +37,6 @@ func ThrownIn(log string) string {
 	}
 	return ""
 }
-
-// stackFrame matches the indented "at" and "... 5 more" lines of a stack trace, but not its "Caused by" lines.
-var stackFrame = regexp.MustCompile(`^\s+(at \S+\(|\.{3} \d+ )`)
 
 // logs are the log files of one process: its standard output and error, and Kafka's server.log.
 type logs struct {
@@ -132,13 +129,7 @@ func (f *logFile) tail() []string {
 	const maxBytes, maxLines = 256 << 10, 12
 	from := max(0, f.size()-maxBytes)
 	text, _ := io.ReadAll(io.NewSectionReader(f.file, from, maxBytes)) // what could be read is shown
-	var lines []string
-	for line := range strings.Lines(requestlog.Remove(string(text))) {
-		if strings.TrimSpace(line) != "" && !stackFrame.MatchString(line) {
-			lines = append(lines, line)
-		}
-	}
-	lines = lines[max(0, len(lines)-maxLines):]
+	lines := jvmlog.Tail(string(text), maxLines)
 	for i := range lines {
 		lines[i] = shownLine(lines[i])
 	}

@@ -33,13 +33,18 @@ func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *loadTarget) e
 		return err
 	}
 	t.lab = lab
-	status, err := target.Inspect(ctx, lab)
+	status, routes, err := o.findRoutes(ctx, lab)
 	if err != nil {
 		return err
 	}
-	routes, err := benchlab.Choice{Node: o.node, Listener: o.listener, PreferTLS: o.preferTLS}.Routes(status)
+	p := cli.NewProgress(env.Stderr)
+	err = benchlab.DropKafkaCache(ctx, lab, status, routes, p.Set)
+	p.Stop()
 	if err != nil {
 		return choiceAsUsage(err)
+	}
+	if status, routes, err = o.findRoutes(ctx, lab); err != nil {
+		return err
 	}
 	propertiesFile := lab.Properties(routes[0].Listener, o.labUser(lab))
 	_, config, err := target.LoadClient(env.Stderr, routes[0].Name, propertiesFile)
@@ -56,6 +61,16 @@ func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *loadTarget) e
 		}
 	}
 	return nil
+}
+
+// findRoutes returns the lab's status, and the routes that --node and --listener select.
+func (o *benchTarget) findRoutes(ctx context.Context, lab *netlab.Lab) (*netlab.Status, []benchlab.Route, error) {
+	status, err := target.Inspect(ctx, lab)
+	if err != nil {
+		return nil, nil, err
+	}
+	routes, err := benchlab.Choice{Node: o.node, Listener: o.listener, PreferTLS: o.preferTLS}.Routes(status)
+	return status, routes, choiceAsUsage(err)
 }
 
 // choiceAsUsage makes a usage error of a [benchlab.ChoiceError].

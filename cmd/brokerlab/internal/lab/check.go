@@ -20,6 +20,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/reproduce"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/mistakes"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
+	"github.com/brokerlab/brokerlab/internal/lab/kafkacache"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/templab"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -206,6 +207,7 @@ func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*top
 
 // checkLab brings the lab up, checks it, and removes it.
 func (o *checkOptions) checkLab(ctx context.Context, file *topology.Lab, book *reproduce.Book, p *cli.Progress, tell func(done, of int)) (_ []reproduce.Result, err error) {
+	kafkacache.Prepare(ctx, kafkacache.Nodes(file), p.Set)
 	up, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("not up within %v (--wait)", o.wait))
 	lab, err := o.upLab(up, file, p)
 	cancel()
@@ -247,7 +249,7 @@ func (o *checkOptions) upLab(ctx context.Context, file *topology.Lab, p *cli.Pro
 	if !o.keep && !isUp(ctx, file.Name) {
 		named.Name = checkLabs.Name(os.Getpid(), 1)
 	}
-	return templab.Up(ctx, &named, netlab.Options{Progress: p.Set, Temporary: true})
+	return templab.Up(ctx, &named, netlab.Options{Progress: p.Set, Temporary: true, CachedStarts: netlab.FirstStart})
 }
 
 // isUp reports whether the lab of this name has been built, and its owner is running.

@@ -17,6 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/reproduce"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/testlab"
+	"github.com/brokerlab/brokerlab/internal/lab/kafkacache"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/templab"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -58,7 +59,8 @@ Exit status: 0 if the lab is up, 1 if it could not be built, 2 if the file is in
 
 // load reads the lab file, and returns the options with which the lab is built.
 func (o *labUpOptions) load(ctx context.Context, env cli.Env, file string) (*topology.Lab, netlab.Options, error) {
-	options := netlab.Options{Temporary: true, Creator: o.testPID} // a user's lab is kept when it is complete
+	// A user's lab is kept when it is complete.
+	options := netlab.Options{Temporary: true, Creator: o.testPID, CachedStarts: netlab.FirstStart}
 	if o.noIPv6 {
 		options.NoIPv6 = "--no-ipv6 was given"
 	}
@@ -102,6 +104,9 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 		return err
 	}
 	interrupt.Catch()
+	if o.testPID == 0 { // a test has a deadline
+		cli.PrepareKafkaCaches(ctx, env, kafkacache.Nodes(topo))
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("the lab did not come up within %v (--wait)", o.wait))
 	defer cancel()
 	p := cli.NewProgress(env.Stderr)

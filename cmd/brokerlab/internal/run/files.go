@@ -62,6 +62,7 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 		return err
 	}
 	r, err := o.execute(ctx, env, func() (*report.Report, error) {
+		cli.PrepareKafkaCaches(ctx, env, scenariofile.CachedNodes(scenarios))
 		p := &stepPrinter{out: env.Stdout, status: env.Stderr}
 		if o.format == cli.FormatJSON {
 			p.out = env.Stderr

@@ -252,7 +252,10 @@ func runSuites(ctx context.Context, env cli.Env, names []string, o *runOptions) 
 	if err != nil {
 		return err
 	}
-	r, err := o.execute(ctx, env, func() (*report.Report, error) { return suites.Run(options) })
+	r, err := o.execute(ctx, env, func() (*report.Report, error) {
+		cli.PrepareKafkaCaches(ctx, env, suites.KafkaNodes(options.Target, specs))
+		return suites.Run(options)
+	})
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,70 @@
+//go:build linux
+
+package benchlab
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/internal/base/sockdiag"
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/netlab"
+)
+
+// DropKafkaCache restarts those brokers of the routes that have started from Java's ahead-of-time cache, because their
+// memory and first responses are not those of a real broker. It refuses to disconnect clients. If it has restarted a
+// broker, status and routes are out of date.
+func DropKafkaCache(
+	ctx context.Context, lab *netlab.Lab, status *netlab.Status, routes []Route, progress func(string),
+) error {
+	for i := range status.Nodes {
+		n := &status.Nodes[i]
+		isMeasured := slices.ContainsFunc(routes, func(r Route) bool { return r.PID == n.PID })
+		if !n.AOTCache || !isMeasured {
+			continue
+		}
+		node, err := lab.Node(n.Name)
+		if err != nil {
+			return err
+		}
+		clients, err := countClients(node)
+		switch {
+		case err != nil:
+			return err
+		case clients > 0:
+			return ChoiceError(fmt.Sprintf("node %s has started from Java's cache, which would distort the result, and a "+
+				"restart would close %s: stop those clients, or run brokerlab lab restart %s %[1]s",
+				n.Name, textfmt.Plural(clients, "connection"), status.Name))
+		}
+		progress("restarting " + n.Name + " without Java's cache, which would distort the result")
+		if err := node.Restart(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// countClients counts the connections of a node's listeners, without those that the lab adds for its brokers.
+func countClients(node *netlab.Node) (count int, _ error) {
+	ns, err := node.Netns()
+	if err != nil {
+		return 0, err
+	}
+	err = ns.Do(func() error {
+		diag, err := sockdiag.Open()
+		if err != nil {
+			return err
+		}
+		defer diag.Close() //nolint:errcheck // only read
+		const anyPort = 0
+		sockets, err := diag.Dump(anyPort, sockdiag.Set(sockdiag.Established))
+		for i := range sockets {
+			if slices.Contains(node.Ports, sockets[i].Local.Port()) {
+				count++
+			}
+		}
+		return err
+	})
+	return count, err
+}

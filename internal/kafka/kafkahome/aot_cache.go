@@ -1,0 +1,121 @@
+package kafkahome
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+const (
+	// firstJavaWithAOTCache is the first release whose cache also holds the profiles of methods.
+	firstJavaWithAOTCache = 25
+	// aotRevision is a part of each cache's name. Raise it when a cache is to be made in another way.
+	aotRevision = "1"
+	// withAgentModule gives a JVM without an agent the modules of one with an agent, so that both can use one cache.
+	withAgentModule = "--add-modules=java.instrument"
+)
+
+// AOTCache is the place of Java's ahead-of-time cache for one release and one JVM, beside the release's libs directory.
+// The cache holds Kafka's classes, loaded and linked. Its name changes with the JVM and with each jar, so a JVM never
+// gets the classes of other jars.
+type AOTCache struct {
+	Path string // of a file that may not exist
+	Home Home
+
+	java  string
+	owner fileOwner // of the libs directory
+}
+
+// AOTCache returns the cache for the JVM and the options that these environment variables select. It returns false if
+// that JVM is too old, or has an option that is not known to work with a cache.
+func (h Home) AOTCache(ctx context.Context, getenv func(string) string) (AOTCache, bool) {
+	java := Program("java", getenv)
+	version := fullVersion(ctx, java)
+	if releaseOf(version) < firstJavaWithAOTCache || !suitsAOTCache(getenv) {
+		return AOTCache{}, false
+	}
+	cache, err := h.locateAOTCache(java, version)
+	return cache, err == nil // a missing Java or jar shows when Kafka starts
+}
+
+// cacheableOption matches the JVM options, besides the default ones, with which a JVM can use the cache. Others can stop
+// a JVM that has a cache, as -Xshare does, or change its classes, as an agent can.
+var cacheableOption = regexp.MustCompile(
+	`^(-D|-Xm[sx]|-Xss|-XX:\+Use(Serial|Parallel)GC$|-XX:TieredStopAtLevel=|-XX:-UsePerfData$|-XX:MaxInlineLevel=)`)
+
+func suitsAOTCache(getenv func(string) string) bool {
+	options := Options(getenv)
+	for _, name := range []string{"JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS"} {
+		options = append(options, strings.Fields(getenv(name))...)
+	}
+	defaults := strings.Fields(defaultPerformance)
+	return !slices.ContainsFunc(options, func(option string) bool {
+		return !slices.Contains(defaults, option) && !cacheableOption.MatchString(option)
+	})
+}
+
+// locateAOTCache names the cache jvm-PROGRAM-STATE.aot. PROGRAM stands for the path of java, and STATE for all else that
+// the cache depends on.
+func (h Home) locateAOTCache(java, javaVersion string) (AOTCache, error) {
+	program, err := exec.LookPath(java)
+	if err == nil {
+		program, err = filepath.EvalSymlinks(program)
+	}
+	if err != nil {
+		return AOTCache{}, err
+	}
+	libs, err := os.Open(filepath.Join(h.Folder, "libs"))
+	if err != nil {
+		return AOTCache{}, err
+	}
+	defer libs.Close() //nolint:errcheck // only read
+	info, err := libs.Stat()
+	if err != nil {
+		return AOTCache{}, err
+	}
+	jars, err := libs.Readdirnames(-1) // unsorted, like the class path libs/*
+	if err != nil {
+		return AOTCache{}, err
+	}
+	state := sha256.New()
+	fmt.Fprintln(state, aotRevision, javaVersion)
+	err = describeFile(state, program)
+	for i := 0; i < len(jars) && err == nil; i++ {
+		err = describeFile(state, filepath.Join(libs.Name(), jars[i]))
+	}
+	name := fmt.Sprintf("jvm-%.4x-%.8x.aot", sha256.Sum256([]byte(program)), state.Sum(nil))
+	return AOTCache{Path: filepath.Join(h.Folder, name), Home: h, java: java, owner: ownerOf(info)}, err
+}
+
+// describeFile writes a file's path, size and time.
+func describeFile(w io.Writer, path string) error {
+	info, err := os.Stat(path)
+	if err == nil {
+		_, err = fmt.Fprintln(w, path, info.Size(), info.ModTime().UnixNano())
+	}
+	return err
+}
+
+func ownerOf(info fs.FileInfo) fileOwner {
+	stat, _ := info.Sys().(*syscall.Stat_t) // on Linux and macOS it has this type
+	return fileOwner{uid: int(stat.Uid), gid: int(stat.Gid)}
+}
+
+// Options returns the options that make a JVM use the cache, or nil if there is no cache. A cache is code, so one that
+// does not belong to the owner of the jars does not count. A JVM that finds the cache damaged starts without it.
+func (c AOTCache) Options() []string {
+	info, err := os.Lstat(c.Path)
+	if err != nil || !info.Mode().IsRegular() || ownerOf(info).uid != c.owner.uid {
+		return nil
+	}
+	return []string{"-XX:AOTCache=" + c.Path, withAgentModule, "-XX:+VerifySharedSpaces", "-Xlog:aot*=off,cds*=off"}
+}
