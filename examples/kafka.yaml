@@ -14,7 +14,7 @@ nodes:
     kind: kafka
     version: 4.4.0                     # or home: a directory with a Kafka release
     config: {max.connections.per.ip: 100}
-    env:                               # as for Kafka's scripts; these settings halve the startup time
+    env:                               # as for Kafka's scripts; these settings save CPU time at the start
       KAFKA_HEAP_OPTS: -Xms128m -Xmx512m
       KAFKA_JVM_PERFORMANCE_OPTS: -XX:+UseSerialGC -XX:TieredStopAtLevel=1
   broker1:

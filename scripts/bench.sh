@@ -31,6 +31,7 @@ acls         scenarios/bench                  KafkaAuthorizer           1x     1
 acls         broker/acl                       Authorize                 200ms  5  3
 acls         broker                           AuthorizedRequest         5000x  3  3
 startup      scenarios/bench                  Startup                   1x     1  3
+kafka-start  scenarios/bench                  KafkaLab                  1x     1  10
 limits       scenarios/bench                  FreedSlot                 1x     1  3
 limits       broker/internal/quota                     Acquire                   200ms  5  2
 limits       broker/internal/network          Accept                    500ms  5  2

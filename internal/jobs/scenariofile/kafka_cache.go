@@ -2,6 +2,7 @@ package scenariofile
 
 import (
 	"slices"
+	"time"
 
 	"github.com/brokerlab/brokerlab/internal/lab/kafkacache"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
@@ -47,16 +48,20 @@ func measuresTheJVM(c topology.Check) bool {
 // countsOverTime reports whether a condition asks how often something happens, and not only whether it does.
 func countsOverTime(c topology.Check) bool { return c.Metric.Counter && c.Value != 0 }
 
-// boundsTime reports whether a step has less than the default time, or something that runs by its own clock.
+// boundsTime reports whether a step has a time of its own, or something that runs by its own clock. A longer timeout
+// than the default is only patience, because it begins after the action.
 func boundsTime(s topology.Step) bool {
 	runsProgram := len(s.Program.Cmd) > 0
-	return s.Timeout < topology.DefaultStepTimeout || runsProgram || s.Action == topology.ActionCertificate
+	hasTime := s.For > 0 || s.Timeout < topology.DefaultStepTimeout
+	return hasTime || runsProgram || s.Action == topology.ActionCertificate
 }
 
-// hasOwnTimers reports whether a group may wait for other times than its library does by default.
+// hasOwnTimers reports whether a group may wait for other times than its library does by default, or may miss
+// a short outage.
 func hasOwnTimers(c topology.Clients) bool {
 	hasProperties := c.App != nil && len(c.App.Properties) > 0
 	hasTimeout := c.SetupTimeout > 0 || c.RequestTimeout > 0
 	hasLifetime := c.Lifetime > 0 || c.TokenLifetime > 0
-	return hasProperties || hasTimeout || hasLifetime || c.Reconnect.Backoff > 0
+	mayMissOutage := c.Every > time.Second || c.Rate > 0 || c.Reconnect.Backoff > 0
+	return hasProperties || hasTimeout || hasLifetime || mayMissOutage
 }

@@ -1,0 +1,133 @@
+package lab
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/e2e/internal/harness"
+	"github.com/brokerlab/brokerlab/e2e/internal/kit"
+)
+
+// newKafkaDir is a directory of releases in which no lab has run, and a lab with one Kafka node.
+type newKafkaDir struct {
+	t         *testing.T
+	env       []string
+	release   string
+	lab, file string
+}
+
+func copyKafka(t *testing.T) *newKafkaDir {
+	t.Helper()
+	harness.NeedRoot(t)
+	harness.HoldJVMSlot(t)
+	kafka := kit.NeedKafka(t, "4.4.0")
+	dir, lab := t.TempDir(), harness.LabName("cache")
+	k := &newKafkaDir{t: t, lab: lab, release: filepath.Join(dir, "4.4.0")}
+	k.env = []string{"BROKERLAB_KAFKA_DIR=" + dir}
+	harness.Must(t, os.CopyFS(filepath.Join(k.release, "libs"), os.DirFS(kafka.Libs)))
+	k.file = harness.WriteFile(t, dir, "lab.yaml", fmt.Sprintf(
+		"name: %s\nnodes: {k: {kind: kafka, expose: [%d]}}\nsubnets: {dc: {cidr: 10.1.0.0/24}}\n", lab, kit.FreePort()))
+	t.Cleanup(func() { harness.Brokerlab(t, "lab", "down", lab) })
+	return k
+}
+
+func (k *newKafkaDir) run(status int, args ...string) {
+	k.t.Helper()
+	if r := harness.BrokerlabWith(k.t, k.env, args...); r.Code != status {
+		k.t.Fatalf("%v = exit %d, want %d\n%s%s", args, r.Code, status, r.Stdout, r.Stderr)
+	}
+}
+
+// upAgain builds the lab anew.
+func (k *newKafkaDir) upAgain() {
+	k.t.Helper()
+	harness.Brokerlab(k.t, "lab", "down", k.lab)
+	k.run(0, "lab", "up", k.file)
+}
+
+// onlyFile returns the file beside the jars, which must be the only one, and have this suffix.
+func (k *newKafkaDir) onlyFile(suffix string) string {
+	k.t.Helper()
+	files, err := filepath.Glob(filepath.Join(k.release, "[^l]*"))
+	harness.Must(k.t, err)
+	if len(files) != 1 || !strings.HasSuffix(files[0], suffix) {
+		failure, _ := os.ReadFile(append(files, "")[0])
+		k.t.Fatalf("beside the jars are %v, want one *%s\n%.2000q", files, suffix, failure)
+	}
+	return files[0]
+}
+
+// expectCache checks in the memory of Kafka's JVM whether it uses the cache.
+func (k *newKafkaDir) expectCache(want bool, when string) {
+	k.t.Helper()
+	var status struct{ Nodes []struct{ PID int } }
+	harness.DecodeRun(k.t, &status, "lab", "inspect", k.lab, "--format", "json")
+	maps := harness.ReadFile(k.t, fmt.Sprintf("/proc/%d/maps", status.Nodes[0].PID))
+	if got := strings.Contains(maps, ".aot\n"); got != want {
+		k.t.Errorf("Kafka uses the cache %s = %v, want %v", when, got, want)
+	}
+}
+
+func TestTheSecondLabStartsKafkaFromACacheThatNoBenchmarkMeasures(t *testing.T) {
+	t.Parallel()
+	k := copyKafka(t)
+	k.upAgain()
+	k.expectCache(false, "in the first lab")
+	k.onlyFile(".wanted")
+
+	k.upAgain()
+	k.onlyFile(".aot")
+	k.expectCache(true, "in the second lab")
+
+	bench := []string{"bench", "connections", "--lab", k.lab, "--connections", "5", "--settle", "0"}
+	client := harness.Start(t, "lab", "exec", k.lab, "dc", "--", "bash", "-c", "exec 3<>/dev/tcp/k/9092; echo open; exec sleep 600")
+	kit.Eventually(t, "the client connects", func() bool { return strings.Contains(client.Log.String(), "open") })
+	k.run(2, bench...)
+	k.expectCache(true, "after a benchmark that would have disconnected a client")
+	client.Stop(t, syscall.SIGTERM)
+	k.run(0, bench...)
+	k.expectCache(false, "after a benchmark")
+}
+
+func TestKafkaStartsWithoutACacheThatIsDamagedOrOfAnotherMachine(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka six times")
+	t.Parallel()
+	k := copyKafka(t)
+	k.upAgain()
+	harness.Must(t, os.WriteFile(k.onlyFile(".wanted"), []byte("a CI runner that saved the directory\n"), 0o600))
+	k.upAgain()
+	k.onlyFile(".wanted")
+
+	k.upAgain()
+	path := k.onlyFile(".aot")
+	whole := harness.ReadFile(t, path)
+	const megabyte = 1 << 20
+	for damage, content := range map[string]string{
+		"cut off":     whole[:len(whole)/2],
+		"overwritten": whole[:megabyte] + strings.Repeat("x", 8*megabyte) + whole[9*megabyte:],
+	} {
+		k.run(0, "lab", "down", k.lab)
+		harness.Must(t, os.WriteFile(path, []byte(content), 0o600))
+		k.run(0, "lab", "up", k.file)
+		k.expectCache(false, "that is "+damage)
+		if log := harness.Brokerlab(t, "lab", "logs", k.lab, "k").Stdout; strings.Contains(log, "][aot") {
+			t.Errorf("with a cache that is %s, the JVM logs about it:\n%.1000s", damage, log)
+		}
+	}
+}
+
+func TestWithoutRootTheSecondRunMakesTheCache(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka")
+	t.Parallel()
+	harness.HoldJVMSlot(t)
+	u := newOrdinaryUser(t)
+	u.installKafka(t)
+	harness.MustRun(t, "", "chown", "-R", u.id+":"+u.id, filepath.Join(u.dir, "kafka"))
+	u.writeScenario(t, pollersHead)
+	const run = "brokerlab run s.yaml --target kafka\n"
+	u.shell(t, 0, run+run+"test -O $BROKERLAB_KAFKA_DIR/4.4.0/*.aot")
+}
