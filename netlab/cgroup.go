@@ -245,7 +245,7 @@ func (c cgroup) remove(ctx context.Context) error {
 // pollUntil calls check until it returns true or an error, or ctx ends. The pause between calls grows from 1 ms to 50
 // ms.
 func pollUntil(ctx context.Context, check func() (bool, error)) error {
-	return wait.Until(ctx, time.Millisecond, 50*time.Millisecond, check)
+	return wait.Until(ctx, time.Millisecond, 20*time.Millisecond, check)
 }
 
 // setFrozen freezes or thaws all processes of the cgroup, and waits until that has taken effect.

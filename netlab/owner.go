@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/internal/base/netns"
@@ -374,13 +375,19 @@ func (o *Owner) startNodes(ctx context.Context) error {
 }
 
 // startAll first starts each of the nodes that is not running, and then waits until all are ready, so that their
-// startups overlap.
+// startups overlap. Kafka nodes also format their storage side by side.
 func (o *Owner) startAll(ctx context.Context, nodes []*nodeProcess) error {
+	var kafkas errgroup.Group
 	for _, p := range nodes {
 		o.setProgress("starting %s", p.node.Name)
-		if err := p.start(ctx); err != nil {
-			return err
+		if p.node.Kind == topology.Kafka {
+			kafkas.Go(func() error { return p.start(ctx) })
+		} else if err := p.start(ctx); err != nil {
+			return errors.Join(err, kafkas.Wait())
 		}
+	}
+	if err := kafkas.Wait(); err != nil {
+		return err
 	}
 	for _, p := range nodes {
 		if err := p.waitUntilReady(ctx, func(text string) { o.setProgress("%s", text) }); err != nil {

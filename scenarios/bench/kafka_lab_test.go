@@ -31,12 +31,13 @@ func BenchmarkKafkaLab(b *testing.B) {
 		}
 		return time.Since(began).Seconds()
 	}
+	const member = "{kind: kafka, cluster: three}"
 	lab := fmt.Sprint("kafka-start-", os.Getpid())
 	for name, text := range map[string]string{
 		"broker.properties": "listeners=SSL://kafka1.example.com:9093\ninter.broker.listener.name=SSL\n" +
 			"ssl.keystore.location=/etc/kafka/kafka1.jks\nmax.connections=100\n",
 		"one.yaml":   "name: " + lab + "\nnodes: {a: {kind: kafka}}\n",
-		"three.yaml": "name: " + lab + "\ndefaults: {kafka: {cluster: c}}\nnodes: {a: {kind: kafka}, b: {kind: kafka}, c: {kind: kafka}}\n",
+		"three.yaml": "name: " + lab + "\nnodes: {a: " + member + ", b: " + member + ", c: " + member + "}\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			b.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
@@ -28,7 +29,7 @@ const (
 // The cache holds Kafka's classes, loaded and linked. Its name changes with the JVM and with each jar, so a JVM never
 // gets the classes of other jars.
 type AOTCache struct {
-	Path string // of a file that may not exist
+	Stem string // the path of the file, without its ending .CHECKSUM.aot
 	Home Home
 
 	java  string
@@ -63,7 +64,7 @@ func suitsAOTCache(getenv func(string) string) bool {
 	})
 }
 
-// locateAOTCache names the cache jvm-PROGRAM-STATE.aot. PROGRAM stands for the path of java, and STATE for all else that
+// locateAOTCache gives the cache the stem jvm-PROGRAM-STATE. PROGRAM stands for the path of java, and STATE for all else that
 // the cache depends on.
 func (h Home) locateAOTCache(java, javaVersion string) (AOTCache, error) {
 	program, err := exec.LookPath(java)
@@ -92,8 +93,8 @@ func (h Home) locateAOTCache(java, javaVersion string) (AOTCache, error) {
 	for i := 0; i < len(jars) && err == nil; i++ {
 		err = describeFile(state, filepath.Join(libs.Name(), jars[i]))
 	}
-	name := fmt.Sprintf("jvm-%.4x-%.8x.aot", sha256.Sum256([]byte(program)), state.Sum(nil))
-	return AOTCache{Path: filepath.Join(h.Folder, name), Home: h, java: java, owner: ownerOf(info)}, err
+	name := fmt.Sprintf("jvm-%.4x-%.8x", sha256.Sum256([]byte(program)), state.Sum(nil))
+	return AOTCache{Stem: filepath.Join(h.Folder, name), Home: h, java: java, owner: ownerOf(info)}, err
 }
 
 // describeFile writes a file's path, size and time.
@@ -110,12 +111,48 @@ func ownerOf(info fs.FileInfo) fileOwner {
 	return fileOwner{uid: int(stat.Uid), gid: int(stat.Gid)}
 }
 
-// Options returns the options that make a JVM use the cache, or nil if there is no cache. A cache is code, so one that
-// does not belong to the owner of the jars does not count. A JVM that finds the cache damaged starts without it.
+// Options returns the options that make a JVM use the cache, or nil if there is none that is whole. A cache is code, so
+// one that does not belong to the owner of the jars does not count.
 func (c AOTCache) Options() []string {
-	info, err := os.Lstat(c.Path)
-	if err != nil || !info.Mode().IsRegular() || ownerOf(info).uid != c.owner.uid {
-		return nil
+	for _, path := range filesWithPrefix(c.Stem + ".") {
+		info, err := os.Lstat(path)
+		if err != nil || !info.Mode().IsRegular() || ownerOf(info).uid != c.owner.uid {
+			continue
+		}
+		if named, err := c.pathFor(path); err == nil && named == path {
+			return []string{
+				"-XX:AOTCache=" + path, withAgentModule,
+				"-Xlog:aot*=off,cds*=off", // a JVM that rejects the cache starts without it
+				// The optimizing compiler would take up each method that was hot in training after 2,048 calls, most of
+				// them for the start alone. Wait for 65,536.
+				"-XX:Tier2InvokeNotifyFreqLog=16", "-XX:Tier2BackedgeNotifyFreqLog=19",
+				"-XX:UserThreadWaitAttemptsAtExit=0", // do not wait 300 ms for the agent's thread
+			}
+		}
 	}
-	return []string{"-XX:AOTCache=" + c.Path, withAgentModule, "-XX:+VerifySharedSpaces", "-Xlog:aot*=off,cds*=off"}
+	return nil
+}
+
+// pathFor returns the path that a cache with the content of a file has. The JVM's own check of a cache is slower.
+func (c AOTCache) pathFor(content string) (string, error) {
+	file, err := os.Open(content)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close() //nolint:errcheck // only read
+	sum := crc32.NewIEEE()
+	_, err = io.Copy(sum, file)
+	return fmt.Sprintf("%s.%08x.aot", c.Stem, sum.Sum32()), err
+}
+
+// filesWithPrefix returns the paths in one directory that begin with a prefix.
+func filesWithPrefix(prefix string) (paths []string) {
+	dir, start := filepath.Split(prefix)
+	entries, _ := os.ReadDir(dir) // a directory that cannot be read has no cache
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), start) {
+			paths = append(paths, dir+e.Name())
+		}
+	}
+	return paths
 }

@@ -54,20 +54,23 @@ func TestACacheIsOnlyForItsJarsItsJavaAndTheirOwner(t *testing.T) {
 		return cache.Options() != nil
 	}
 	cache, _ := cacheOf(t, h, "25", nil)
-	if isUsed("25") {
-		t.Error("a cache that does not exist is used")
-	}
-	if err := os.WriteFile(cache.Path, nil, 0o600); err != nil {
-		t.Fatal(err)
+	path := cache.Stem + ".00000000.aot" // the checksum of an empty file
+	for _, content := range []string{"damaged", ""} {
+		if isUsed("25") {
+			t.Error("a cache is used that is missing or damaged")
+		}
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if !isUsed("25") || isUsed("26") {
 		t.Errorf("the cache is used by its Java = %v, and by another = %v", isUsed("25"), isUsed("26"))
 	}
-	if err := os.Chown(cache.Path, os.Getuid()+1, -1); err == nil { // only root can
+	if err := os.Chown(path, os.Getuid()+1, -1); err == nil { // only root can
 		if isUsed("25") {
 			t.Error("another user's cache is used")
 		}
-		if err = os.Chown(cache.Path, os.Getuid(), -1); err != nil {
+		if err = os.Chown(path, os.Getuid(), -1); err != nil {
 			t.Fatal(err)
 		}
 	}

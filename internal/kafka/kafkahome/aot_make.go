@@ -76,15 +76,13 @@ func (c AOTCache) install(made string) error {
 	if err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(c.Home.Folder)
+	path, err := c.pathFor(made)
 	if err != nil {
 		return err
 	}
-	ofProgram, _, _ := strings.CutLast(filepath.Base(c.Path), "-")
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), ofProgram+"-") {
-			err = errors.Join(err, os.Remove(filepath.Join(c.Home.Folder, e.Name())))
-		}
+	ofProgram, _, _ := strings.CutLast(c.Stem, "-")
+	for _, obsolete := range filesWithPrefix(ofProgram + "-") {
+		err = errors.Join(err, os.Remove(obsolete))
 	}
-	return errors.Join(err, os.Rename(made, c.Path))
+	return errors.Join(err, os.Rename(made, path))
 }

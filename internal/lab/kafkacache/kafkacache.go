@@ -28,17 +28,20 @@ func Prepare(ctx context.Context, nodes []*topology.Node, progress func(string))
 	starts := map[string]int{}
 	for _, n := range nodes {
 		cache, isUsable := netlab.KafkaCache(ctx, n)
-		if !isUsable || cache.Options() != nil || !cache.Home.IsStored() {
+		if !isUsable || !cache.Home.IsStored() {
 			continue
 		}
-		starts[cache.Path]++
+		starts[cache.Stem]++
+		repays := starts[cache.Stem] == startsThatRepay
+		mayBeDue := repays || starts[cache.Stem] == 1
+		if !mayBeDue || cache.Options() != nil {
+			continue
+		}
 		h := readHistory(cache)
-		isRepeated := starts[cache.Path] == 1 && h.wasWanted
-		isDue := h.failure == "" && (isRepeated || starts[cache.Path] == startsThatRepay)
 		if !h.wasWanted && h.write() != nil {
 			continue // the directory would not take the cache either
 		}
-		if isDue {
+		if isDue := repays || h.wasWanted; isDue && h.failure == "" {
 			progress("making Java's cache for Kafka " + cache.Home.Version + ", once, so that later labs start faster")
 			h.noteResult(ctx, cache.Make(ctx, trainer{cache.Home, n.Env["JAVA_HOME"]}.train))
 		}
@@ -64,7 +67,7 @@ type history struct {
 }
 
 func readHistory(cache kafkahome.AOTCache) history {
-	h := history{path: cache.Path + ".wanted"}
+	h := history{path: cache.Stem + ".wanted"}
 	text, _ := os.ReadFile(h.path) // without the file, nobody has wanted the cache
 	if machine, failure, _ := strings.Cut(string(text), "\n"); machine == thisMachine() {
 		h.wasWanted, h.failure = true, failure

@@ -153,6 +153,10 @@ func (t *labTarget) clientAs(l login, from netip.Addr) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A new Kafka has a coordinator after some 300 ms, and franz-go's own backoff would notice that after 750.
+	const backoffStep, retriesIn30s = 20 * time.Millisecond, 55
+	backoff := func(failures int) time.Duration { return time.Duration(failures) * backoffStep }
+	options = append(options, kgo.RetryBackoffFn(backoff), kgo.RequestRetries(retriesIn30s))
 	return kgo.NewClient(append(options, kgo.DisableClientMetrics())...)
 }
 
