@@ -21,7 +21,7 @@ func CachedNodes(scenarios []*Scenario) []*topology.Node {
 	return nodes
 }
 
-// cachedStarts returns the starts of Kafka at which the cache cannot change the scenario's verdict.
+// cachedStarts returns the starts of Kafka whose length and memory the scenario does not measure.
 func cachedStarts(lab *topology.Lab) netlab.CachedStarts {
 	var checks []topology.Check
 	for i := range lab.Scenario.Steps {
