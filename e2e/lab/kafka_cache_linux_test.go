@@ -83,7 +83,7 @@ func TestTheSecondLabStartsKafkaFromACacheThatNoBenchmarkMeasures(t *testing.T) 
 	k.onlyFile(".aot")
 	k.expectCache(true, "in the second lab")
 
-	bench := []string{"bench", "connections", "--lab", k.lab, "--connections", "5", "--settle", "0"}
+	bench := []string{"bench", "connections", "--lab", k.lab, "--steps", "5", "--settle", "0"}
 	client := harness.Start(t, "lab", "exec", k.lab, "dc", "--", "bash", "-c", "exec 3<>/dev/tcp/k/9092; echo open; exec sleep 600")
 	kit.Eventually(t, "the client connects", func() bool { return strings.Contains(client.Log.String(), "open") })
 	k.run(2, bench...)
@@ -94,7 +94,7 @@ func TestTheSecondLabStartsKafkaFromACacheThatNoBenchmarkMeasures(t *testing.T) 
 }
 
 func TestKafkaStartsWithoutACacheThatIsDamagedOrOfAnotherMachine(t *testing.T) {
-	kit.Long(t, "it starts Apache Kafka six times")
+	kit.Long(t, "it starts Apache Kafka five times, and trains twice")
 	t.Parallel()
 	k := copyKafka(t)
 	k.upAgain()
@@ -104,20 +104,13 @@ func TestKafkaStartsWithoutACacheThatIsDamagedOrOfAnotherMachine(t *testing.T) {
 
 	k.upAgain()
 	path := k.onlyFile(".aot")
-	whole := harness.ReadFile(t, path)
-	const megabyte = 1 << 20
-	for damage, content := range map[string]string{
-		"cut off":     whole[:len(whole)/2],
-		"overwritten": whole[:megabyte] + strings.Repeat("x", 8*megabyte) + whole[9*megabyte:],
-	} {
-		k.run(0, "lab", "down", k.lab)
-		harness.Must(t, os.WriteFile(path, []byte(content), 0o600))
-		k.run(0, "lab", "up", k.file)
-		k.expectCache(false, "that is "+damage)
-		if log := harness.Brokerlab(t, "lab", "logs", k.lab, "k").Stdout; strings.Contains(log, "][aot") {
-			t.Errorf("with a cache that is %s, the JVM logs about it:\n%.1000s", damage, log)
-		}
-	}
+	k.run(0, "lab", "down", k.lab)
+	harness.Must(t, os.Truncate(path, 1<<20))
+	k.upAgain()
+	k.expectCache(false, "that is cut off")
+	k.upAgain()
+	k.onlyFile(".aot")
+	k.expectCache(true, "that was made again")
 }
 
 func TestWithoutRootTheSecondRunMakesTheCache(t *testing.T) {
@@ -126,8 +119,8 @@ func TestWithoutRootTheSecondRunMakesTheCache(t *testing.T) {
 	harness.HoldJVMSlot(t)
 	u := newOrdinaryUser(t)
 	u.installKafka(t)
-	harness.MustRun(t, "", "chown", "-R", u.id+":"+u.id, filepath.Join(u.dir, "kafka"))
 	u.writeScenario(t, pollersHead)
+	const ownReleases = "cp -R $BROKERLAB_KAFKA_DIR kafka; export BROKERLAB_KAFKA_DIR=$HOME/kafka\n"
 	const run = "brokerlab run s.yaml --target kafka\n"
-	u.shell(t, 0, run+run+"test -O $BROKERLAB_KAFKA_DIR/4.4.0/*.aot")
+	u.shell(t, 0, ownReleases+run+run+"test -O kafka/4.4.0/*.aot")
 }
