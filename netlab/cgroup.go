@@ -242,7 +242,7 @@ func (c cgroup) remove(ctx context.Context) error {
 	})
 }
 
-// pollUntil calls check until it returns true or an error, or ctx ends. The pause between calls grows from 1 ms to 50
+// pollUntil calls check until it returns true or an error, or ctx ends. The pause between calls grows from 1 ms to 20
 // ms.
 func pollUntil(ctx context.Context, check func() (bool, error)) error {
 	return wait.Until(ctx, time.Millisecond, 20*time.Millisecond, check)

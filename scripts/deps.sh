@@ -18,7 +18,7 @@ check_go() {
 	else
 		problem="$(cd / && "$go" version) says: $(tail -n 1 <<<"$problem")"
 	fi
-	echo "deps: brokerlab needs Go $needed, or Go 1.21 or later with access to download it." >&2
+	echo "deps: brokerlab needs Go $needed, or an older Go that can download it." >&2
 	echo "deps: $problem" >&2
 	echo "deps: install Go from https://go.dev/doc/install" >&2
 	exit 2

@@ -29,8 +29,7 @@ func copyKafka(t *testing.T) *newKafkaDir {
 	k := &newKafkaDir{t: t, lab: lab, release: filepath.Join(dir, "4.4.0")}
 	k.env = []string{"BROKERLAB_KAFKA_DIR=" + dir}
 	harness.Must(t, os.CopyFS(filepath.Join(k.release, "libs"), os.DirFS(kafka.Libs)))
-	k.file = harness.WriteFile(t, dir, "lab.yaml", fmt.Sprintf(
-		"name: %s\nnodes: {k: {kind: kafka, expose: [%d]}}\nsubnets: {dc: {cidr: 10.1.0.0/24}}\n", lab, kit.FreePort()))
+	k.file = harness.WriteFile(t, dir, "lab.yaml", "name: "+lab+"\nnodes: {k: {kind: kafka}}\nsubnets: {dc: {cidr: 10.1.0.0/24}}\n")
 	t.Cleanup(func() { harness.Brokerlab(t, "lab", "down", lab) })
 	return k
 }
@@ -77,12 +76,16 @@ func TestTheSecondLabStartsKafkaFromACacheThatNoBenchmarkMeasures(t *testing.T) 
 	k := copyKafka(t)
 	k.upAgain()
 	k.expectCache(false, "in the first lab")
+	k.run(0, "lab", "up", k.file) // it starts nothing
 	k.onlyFile(".wanted")
 
 	k.upAgain()
 	k.onlyFile(".aot")
 	k.expectCache(true, "in the second lab")
 
+	byAddress := []string{"lab", "exec", k.lab, "dc", "--", harness.BinaryPath(t), "bench", "connections"}
+	byAddress = append(byAddress, "--bootstrap-server", "k:9092", "--steps", "5", "--settle", "0", "--yes")
+	k.run(2, byAddress...)
 	bench := []string{"bench", "connections", "--lab", k.lab, "--steps", "5", "--settle", "0"}
 	client := harness.Start(t, "lab", "exec", k.lab, "dc", "--", "bash", "-c", "exec 3<>/dev/tcp/k/9092; echo open; exec sleep 600")
 	kit.Eventually(t, "the client connects", func() bool { return strings.Contains(client.Log.String(), "open") })
@@ -91,6 +94,7 @@ func TestTheSecondLabStartsKafkaFromACacheThatNoBenchmarkMeasures(t *testing.T) 
 	client.Stop(t, syscall.SIGTERM)
 	k.run(0, bench...)
 	k.expectCache(false, "after a benchmark")
+	k.run(0, byAddress...)
 }
 
 func TestKafkaStartsWithoutACacheThatIsDamagedOrOfAnotherMachine(t *testing.T) {

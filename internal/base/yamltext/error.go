@@ -60,7 +60,7 @@ var keyWithoutColon = regexp.MustCompile(`(?m)^( *)[^\s#-](?:[^:\n]|:\S)*\n(?: *
 func linesToKeyWithoutColon(text []byte) int {
 	const maxBytes = 4096
 	m := keyWithoutColon.FindSubmatch(text[max(len(text)-maxBytes, 0):])
-	if m == nil || len(m[2]) <= len(m[1]) {
+	if len(m) < 3 || len(m[2]) <= len(m[1]) {
 		return 0
 	}
 	return bytes.Count(m[0], []byte("\n"))

@@ -40,7 +40,8 @@ func Documents(text []byte) iter.Seq2[*yaml.Node, *Error] {
 				parsed = 0
 				continue
 			}
-			if parsed++; parsed <= yielded {
+			parsed++
+			if parsed <= yielded {
 				continue
 			}
 			yielded++

@@ -21,6 +21,8 @@ const (
 	firstJavaWithAOTCache = 25
 	// aotRevision is a part of each cache's name. Raise it when a cache is to be made in another way.
 	aotRevision = "1"
+	// aotPrefix begins the names of the files beside libs.
+	aotPrefix = "jvm-"
 	// withAgentModule gives a JVM without an agent the modules of one with an agent, so that both can use one cache.
 	withAgentModule = "--add-modules=java.instrument"
 )
@@ -49,9 +51,17 @@ func (h Home) AOTCache(ctx context.Context, getenv func(string) string) (AOTCach
 }
 
 // cacheableOption matches the JVM options, besides the default ones, with which a JVM can use the cache. Others can stop
-// a JVM that has a cache, as -Xshare does, or change its classes, as an agent can.
-var cacheableOption = regexp.MustCompile(
-	`^(-D|-Xm[sx]|-Xss|-XX:\+Use(Serial|Parallel)GC$|-XX:TieredStopAtLevel=|-XX:-UsePerfData$|-XX:MaxInlineLevel=)`)
+// a JVM that has a cache, as -Xshare and a heap of a few MB do, or change its classes, as an agent can.
+var cacheableOption = regexp.MustCompile(`^(-D.*|-Xm[sx]([1-9]\d{2,}[mM]|[1-9]\d*[gG])|-Xss.*|` +
+	`-XX:(\+UseSerialGC|\+UseParallelGC|TieredStopAtLevel=\d|-UsePerfData))$`)
+
+// cacheOption matches the option that names an [AOTCache].
+var cacheOption = regexp.MustCompile(`^-XX:AOTCache=.*/` + aotPrefix + `[0-9a-f]{16}\.[0-9a-f]{8}\.aot$`)
+
+// UsesAOTCache reports whether a JVM's command line names an [AOTCache]. A cache that its operator has made does not count.
+func UsesAOTCache(command []string) bool {
+	return slices.ContainsFunc(command, cacheOption.MatchString)
+}
 
 func suitsAOTCache(getenv func(string) string) bool {
 	options := Options(getenv)
@@ -64,8 +74,7 @@ func suitsAOTCache(getenv func(string) string) bool {
 	})
 }
 
-// locateAOTCache gives the cache the stem jvm-PROGRAM-STATE. PROGRAM stands for the path of java, and STATE for all else that
-// the cache depends on.
+// locateAOTCache names the cache after all that it depends on.
 func (h Home) locateAOTCache(java, javaVersion string) (AOTCache, error) {
 	program, err := exec.LookPath(java)
 	if err == nil {
@@ -93,7 +102,7 @@ func (h Home) locateAOTCache(java, javaVersion string) (AOTCache, error) {
 	for i := 0; i < len(jars) && err == nil; i++ {
 		err = describeFile(state, filepath.Join(libs.Name(), jars[i]))
 	}
-	name := fmt.Sprintf("jvm-%.4x-%.8x", sha256.Sum256([]byte(program)), state.Sum(nil))
+	name := fmt.Sprintf("%s%.8x", aotPrefix, state.Sum(nil))
 	return AOTCache{Stem: filepath.Join(h.Folder, name), Home: h, java: java, owner: ownerOf(info)}, err
 }
 

@@ -36,6 +36,7 @@ func TestOnlyARecentJavaWithKnownOptionsHasACache(t *testing.T) {
 		{"25.0.3+9", "", "", true},
 		{"26", "KAFKA_JVM_PERFORMANCE_OPTS", "-XX:+UseSerialGC -XX:TieredStopAtLevel=1", true},
 		{"25.0.3+9", "KAFKA_OPTS", "-Djava.security.auth.login.config=/jaas.conf -Xmx1g", true},
+		{"25.0.3+9", "KAFKA_HEAP_OPTS", "-Xms4m -Xmx384m", false},
 		{"21.0.5", "", "", false},
 		{"25.0.3+9", "KAFKA_OPTS", "-Xshare:auto", false},
 		{"25.0.3+9", "KAFKA_JVM_PERFORMANCE_OPTS", "-XX:+UseZGC", false},
@@ -85,6 +86,7 @@ func TestACacheIsOnlyForItsJarsItsJavaAndTheirOwner(t *testing.T) {
 func TestOneProcessTrainsAtATimeAndAFailureLeavesNothing(t *testing.T) {
 	h := Home{Folder: fakeRelease(t, t.TempDir(), "a.jar")}
 	cache, _ := cacheOf(t, h, "25", nil)
+	fakeRelease(t, filepath.Join(h.Folder, tempPrefix+"of-a-killed-training"), "recording")
 	err := cache.Make(t.Context(), func(ctx context.Context, recording string) error {
 		second := cache.Make(ctx, func(context.Context, string) error { return nil })
 		return errors.Join(os.WriteFile(recording, []byte("part"), 0o600), second)
@@ -92,5 +94,19 @@ func TestOneProcessTrainsAtATimeAndAFailureLeavesNothing(t *testing.T) {
 	entries, _ := os.ReadDir(h.Folder)
 	if !errors.Is(err, ErrAOTCacheBusy) || len(entries) != 2 {
 		t.Errorf("Make = %v and leaves %v, want ErrAOTCacheBusy and only Java and libs", err, entries)
+	}
+}
+
+func TestOnlyAFetchedReleaseGetsACache(t *testing.T) {
+	dir, own := t.TempDir(), t.TempDir()
+	t.Setenv(Variable, dir)
+	fetched, linked := fakeRelease(t, filepath.Join(dir, "4.4.0")), filepath.Join(dir, "4.3.0")
+	if err := os.Symlink(own, linked); err != nil {
+		t.Fatal(err)
+	}
+	for folder, want := range map[string]bool{fetched: true, linked: false, own: false} {
+		if got := (Home{Folder: folder}).IsStored(); got != want {
+			t.Errorf("IsStored of %s = %v, want %v", folder, got, want)
+		}
 	}
 }

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
+	"time"
 
 	"github.com/gofrs/flock"
 
@@ -20,7 +21,9 @@ var ErrAOTCacheBusy = errors.New("another process is making the cache")
 func (h Home) IsStored() bool {
 	dir, err := Dir()
 	parent := filepath.Dir(h.Folder)
-	return err == nil && (parent == dir || parent == filepath.Join(dir, unpackedDir))
+	isBelowDir := err == nil && (parent == dir || parent == filepath.Join(dir, unpackedDir))
+	info, err := os.Lstat(h.Folder) // a link leads to somebody's own release
+	return isBelowDir && err == nil && info.IsDir()
 }
 
 // RecordingOptions returns the options of a broker's JVM that records its run, and writes it to path when it exits.
@@ -31,7 +34,7 @@ func RecordingOptions(path string) []string {
 }
 
 // Make makes the cache from the run of a JVM that train starts with [RecordingOptions] and stops. The cache appears
-// whole or not at all, and replaces those that the same java program had for an earlier state of itself or of the jars.
+// whole or not at all.
 func (c AOTCache) Make(ctx context.Context, train func(ctx context.Context, recording string) error) (err error) {
 	lock := flock.New(filepath.Join(c.Home.Folder, "libs"), flock.SetFlag(os.O_RDONLY))
 	isLocked, err := lock.TryLock()
@@ -44,13 +47,15 @@ func (c AOTCache) Make(ctx context.Context, train func(ctx context.Context, reco
 	ctx, release := interrupt.PostponeContext(ctx) // until the JVMs have exited and the directory is removed
 	defer release()
 	defer func() { err = errors.Join(err, lock.Close()) }()
+	c.Home.removeOldAOTFiles()
 	temp, err := createTempDir(c.Home.Folder)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(temp)) }()
 	recording, made := filepath.Join(temp, "recording"), filepath.Join(temp, "cache")
-	if err = train(ctx, recording); err != nil {
+	err = train(ctx, recording)
+	if err != nil {
 		return err
 	}
 	// Only a JVM with G1 can store the objects that linked classes need. The machine code of adapters depends on the CPU.
@@ -80,9 +85,25 @@ func (c AOTCache) install(made string) error {
 	if err != nil {
 		return err
 	}
-	ofProgram, _, _ := strings.CutLast(c.Stem, "-")
-	for _, obsolete := range filesWithPrefix(ofProgram + "-") {
+	for _, obsolete := range filesWithPrefix(c.Stem + ".") {
 		err = errors.Join(err, os.Remove(obsolete))
 	}
 	return errors.Join(err, os.Rename(made, path))
+}
+
+// removeOldAOTFiles removes what a killed training has left, and all but the newest files of caches. Those of an earlier
+// Java cannot be told from those of another one. The caller holds the lock.
+func (h Home) removeOldAOTFiles() {
+	const kept = 3
+	modified := func(path string) (t time.Time) {
+		if info, err := os.Lstat(path); err == nil {
+			t = info.ModTime()
+		}
+		return t
+	}
+	caches := filesWithPrefix(filepath.Join(h.Folder, aotPrefix))
+	slices.SortFunc(caches, func(a, b string) int { return modified(b).Compare(modified(a)) })
+	for _, path := range slices.Concat(caches[min(kept, len(caches)):], filesWithPrefix(filepath.Join(h.Folder, tempPrefix))) {
+		_ = os.RemoveAll(path) // it only takes space
+	}
 }

@@ -21,6 +21,8 @@ const (
 	// unpackedDir is the directory below [Dir] for unpacked archives. Each archive gets a subdirectory that is named
 	// after its checksum.
 	unpackedDir = "unpacked"
+	// tempPrefix begins the name of a temporary directory.
+	tempPrefix = ".fetch-"
 	// maxUnpacked bounds the uncompressed size of an archive. A release has less than 200 MiB.
 	maxUnpacked = 2 << 30
 )
@@ -130,7 +132,7 @@ func createTempDir(dir string) (string, error) {
 		return "", err
 	}
 	removeStaleTempDirs(dir)
-	temp, err := os.MkdirTemp(dir, ".fetch-")
+	temp, err := os.MkdirTemp(dir, tempPrefix)
 	if err != nil {
 		return "", err
 	}

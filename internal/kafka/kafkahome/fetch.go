@@ -167,7 +167,7 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 func removeStaleTempDirs(dir string) {
 	const maxAge = 24 * time.Hour
 	// Glob fails only for a malformed pattern, and then nothing is removed.
-	tempDirs, _ := filepath.Glob(filepath.Join(dir, ".fetch-*"))
+	tempDirs, _ := filepath.Glob(filepath.Join(dir, tempPrefix+"*"))
 	for _, tempDir := range tempDirs {
 		if info, err := os.Lstat(tempDir); err == nil && time.Since(info.ModTime()) > maxAge {
 			_ = os.RemoveAll(tempDir) // may fail for another user's directory

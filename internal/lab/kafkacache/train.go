@@ -36,7 +36,8 @@ type trainer struct {
 func (t trainer) train(ctx context.Context, recording string) (err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, trainingLimit, fmt.Errorf("training took more than %v", trainingLimit))
 	defer cancel()
-	if err = trainingLabs.Remove(ctx, templab.Exited); err != nil {
+	err = trainingLabs.Remove(ctx, templab.Exited)
+	if err != nil {
 		return err
 	}
 	resolved, err := t.labFile().Resolve("")
@@ -48,7 +49,8 @@ func (t trainer) train(ctx context.Context, recording string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, templab.Down(ctx, lab)) }()
-	if err = exercise(ctx, lab); err != nil {
+	err = exercise(ctx, lab)
+	if err != nil {
 		return err
 	}
 	return lab.Nodes()[0].Stop(ctx)

@@ -37,22 +37,23 @@ func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *loadTarget) e
 	if err != nil {
 		return err
 	}
-	p := cli.NewProgress(env.Stderr)
-	err = benchlab.DropKafkaCache(ctx, lab, status, routes, p.Set)
-	p.Stop()
-	if err != nil {
-		return choiceAsUsage(err)
-	}
-	if status, routes, err = o.findRoutes(ctx, lab); err != nil {
-		return err
-	}
 	propertiesFile := lab.Properties(routes[0].Listener, o.labUser(lab))
 	_, config, err := target.LoadClient(env.Stderr, routes[0].Name, propertiesFile)
 	if err != nil {
 		return err
 	}
 	t.options.Resolve = t.namespaces.resolve
-	if err := o.useLabSubnets(t, lab, status, routes[0].Addr.Addr().Is6()); err != nil {
+	err = o.useLabSubnets(t, lab, status, routes[0].Addr.Addr().Is6())
+	if err != nil {
+		return err
+	}
+	p := cli.NewProgress(env.Stderr)
+	err = benchlab.DropKafkaCache(ctx, lab, status, routes, p.Set)
+	p.Stop()
+	if err != nil {
+		return choiceAsUsage(err)
+	}
+	if _, routes, err = o.findRoutes(ctx, lab); err != nil {
 		return err
 	}
 	for i := range routes {

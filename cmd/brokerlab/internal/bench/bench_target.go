@@ -19,6 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/software"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/benchlab"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -154,6 +155,10 @@ func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *loadTarge
 	targets, err := running.locate(ctx, env)
 	if err != nil {
 		return err
+	}
+	err = benchlab.RefuseKafkaCache(targets)
+	if err != nil {
+		return choiceAsUsage(err)
 	}
 	o.eviction.apply(env, t.options)
 	t.dial = new(net.Dialer).DialContext

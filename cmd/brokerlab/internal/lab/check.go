@@ -207,7 +207,9 @@ func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*top
 
 // checkLab brings the lab up, checks it, and removes it.
 func (o *checkOptions) checkLab(ctx context.Context, file *topology.Lab, book *reproduce.Book, p *cli.Progress, tell func(done, of int)) (_ []reproduce.Result, err error) {
-	kafkacache.Prepare(ctx, kafkacache.Nodes(file), p.Set)
+	if !isUp(ctx, file.Name) {
+		kafkacache.Prepare(ctx, kafkacache.Nodes(file), p.Set)
+	}
 	up, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("not up within %v (--wait)", o.wait))
 	lab, err := o.upLab(up, file, p)
 	cancel()

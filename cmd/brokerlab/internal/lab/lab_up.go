@@ -104,8 +104,11 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 		return err
 	}
 	interrupt.Catch()
-	if o.testPID == 0 { // a test has a deadline
+	if o.testPID == 0 && !isUp(ctx, topo.Name) { // a test has a deadline
 		cli.PrepareKafkaCaches(ctx, env, kafkacache.Nodes(topo))
+	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("bring up lab %s: %w", topo.Name, context.Cause(ctx))
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("the lab did not come up within %v (--wait)", o.wait))
 	defer cancel()

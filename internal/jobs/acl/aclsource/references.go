@@ -47,18 +47,7 @@ func (in *input) hasCommands() bool { return in.kind == filekind.Script || in.ki
 
 // markAccessFiles marks the files whose use affects access: those that are about it, and the scripts that lead to them.
 func (r *reader) markAccessFiles() {
-	r.byName = map[string][]*input{}
-	var pending, sources []*input
-	for _, in := range r.texts() {
-		name := path.Base(in.location)
-		r.byName[name] = append(r.byName[name], in)
-		in.affectsAccess = in.isAboutAccess()
-		if in.affectsAccess {
-			pending = append(pending, in)
-		} else if in.kind == filekind.Source { // not indexed, because a repository can have far more source code than scripts
-			sources = append(sources, in)
-		}
-	}
+	pending, sources := r.markFilesAboutAccess()
 	mark := func(caller *input) {
 		if !caller.affectsAccess {
 			caller.affectsAccess = true
@@ -88,6 +77,23 @@ func (r *reader) markAccessFiles() {
 			}
 		}
 	}
+}
+
+// markFilesAboutAccess indexes the texts by name, and marks those that are about access. It returns them, and the other
+// source code.
+func (r *reader) markFilesAboutAccess() (marked, sources []*input) {
+	r.byName = map[string][]*input{}
+	for _, in := range r.texts() {
+		name := path.Base(in.location)
+		r.byName[name] = append(r.byName[name], in)
+		in.affectsAccess = in.isAboutAccess()
+		if in.affectsAccess {
+			marked = append(marked, in)
+		} else if in.kind == filekind.Source { // not indexed, because a repository can have far more source code than scripts
+			sources = append(sources, in)
+		}
+	}
+	return marked, sources
 }
 
 func (in *input) isAboutAccess() bool {

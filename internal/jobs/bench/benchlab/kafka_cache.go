@@ -7,8 +7,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/prometheus/procfs"
+
+	"github.com/brokerlab/brokerlab/internal/base/proc"
 	"github.com/brokerlab/brokerlab/internal/base/sockdiag"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -45,26 +50,40 @@ func DropKafkaCache(
 	return nil
 }
 
+// RefuseKafkaCache returns an error if a target that was named by its address is a lab's Kafka with that cache.
+func RefuseKafkaCache(targets []connbench.Target) error {
+	for i := range targets {
+		// A process that cannot be read is not measured either.
+		command, _ := proc.Read(proc.PID(targets[i].PID), "command line", procfs.Proc.CmdLine)
+		if kafkahome.UsesAOTCache(command) {
+			return ChoiceError(fmt.Sprintf("%s is a lab's Kafka that has started from Java's cache, which would distort "+
+				"the result: run brokerlab lab restart LAB NODE first, or use --lab", targets[i].Name))
+		}
+	}
+	return nil
+}
+
 // countClients counts the connections of a node's listeners, without those that the lab adds for its brokers.
 func countClients(node *netlab.Node) (count int, _ error) {
 	ns, err := node.Netns()
 	if err != nil {
 		return 0, err
 	}
-	err = ns.Do(func() error {
-		diag, err := sockdiag.Open()
-		if err != nil {
-			return err
-		}
-		defer diag.Close() //nolint:errcheck // only read
-		const anyPort = 0
-		sockets, err := diag.Dump(anyPort, sockdiag.Set(sockdiag.Established))
-		for i := range sockets {
-			if slices.Contains(node.Ports, sockets[i].Local.Port()) {
-				count++
-			}
-		}
-		return err
+	var diag *sockdiag.Conn
+	err = ns.Do(func() (openErr error) {
+		diag, openErr = sockdiag.Open()
+		return openErr
 	})
+	if err != nil {
+		return 0, err
+	}
+	defer diag.Close() //nolint:errcheck // only read
+	const anyPort = 0
+	sockets, err := diag.Dump(anyPort, sockdiag.Set(sockdiag.Established))
+	for i := range sockets {
+		if slices.Contains(node.Ports, sockets[i].Local.Port()) {
+			count++
+		}
+	}
 	return count, err
 }
