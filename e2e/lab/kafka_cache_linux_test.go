@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -55,17 +56,22 @@ func (k *newKafkaDir) onlyFile(suffix string) string {
 	harness.Must(k.t, err)
 	if len(files) != 1 || !strings.HasSuffix(files[0], suffix) {
 		failure, _ := os.ReadFile(append(files, "")[0])
-		k.t.Fatalf("beside the jars are %v, want one *%s\n%.2000q", files, suffix, failure)
+		k.t.Fatalf("beside the jars are %v, want one *%s\n%.500q", files, suffix, failure)
 	}
 	return files[0]
+}
+
+func (k *newKafkaDir) pid() string {
+	k.t.Helper()
+	var status struct{ Nodes []struct{ PID int } }
+	harness.DecodeRun(k.t, &status, "lab", "inspect", k.lab, "--format", "json")
+	return strconv.Itoa(status.Nodes[0].PID)
 }
 
 // expectCache checks in the memory of Kafka's JVM whether it uses the cache.
 func (k *newKafkaDir) expectCache(want bool, when string) {
 	k.t.Helper()
-	var status struct{ Nodes []struct{ PID int } }
-	harness.DecodeRun(k.t, &status, "lab", "inspect", k.lab, "--format", "json")
-	maps := harness.ReadFile(k.t, fmt.Sprintf("/proc/%d/maps", status.Nodes[0].PID))
+	maps := harness.ReadFile(k.t, "/proc/"+k.pid()+"/maps")
 	if got := strings.Contains(maps, ".aot\n"); got != want {
 		k.t.Errorf("Kafka uses the cache %s = %v, want %v", when, got, want)
 	}
@@ -84,8 +90,8 @@ func TestTheSecondLabStartsKafkaFromACacheThatNoBenchmarkMeasures(t *testing.T) 
 	k.expectCache(true, "in the second lab")
 
 	byAddress := []string{"lab", "exec", k.lab, "dc", "--", harness.BinaryPath(t), "bench", "connections"}
-	byAddress = append(byAddress, "--bootstrap-server", "k:9092", "--steps", "5", "--settle", "0", "--yes")
-	k.run(2, byAddress...)
+	byAddress = append(byAddress, "--bootstrap-server", "k:9092", "--steps", "5", "--settle", "0", "--yes", "--pid")
+	k.run(2, append(byAddress, k.pid())...)
 	bench := []string{"bench", "connections", "--lab", k.lab, "--steps", "5", "--settle", "0"}
 	client := harness.Start(t, "lab", "exec", k.lab, "dc", "--", "bash", "-c", "exec 3<>/dev/tcp/k/9092; echo open; exec sleep 600")
 	kit.Eventually(t, "the client connects", func() bool { return strings.Contains(client.Log.String(), "open") })
@@ -94,7 +100,15 @@ func TestTheSecondLabStartsKafkaFromACacheThatNoBenchmarkMeasures(t *testing.T) 
 	client.Stop(t, syscall.SIGTERM)
 	k.run(0, bench...)
 	k.expectCache(false, "after a benchmark")
-	k.run(0, byAddress...)
+	k.run(0, append(byAddress, k.pid())...)
+
+	k.run(0, "lab", "down", k.lab)
+	scenario := harness.WriteFile(t, t.TempDir(), "s.yaml", harness.ReadFile(t, k.file)+"clients: {a: {count: 1, reconnect: java}}\n"+
+		"steps: [{connect: a, until: {connected: 1}}, {restart: k, until: {connected: 1}}]\n")
+	code, r := harness.RunScenariosWith(t, k.env, scenario)
+	if code != 0 || !strings.Contains(fmt.Sprint(r.Scenarios[0].Steps[1].Notes), "cache") {
+		t.Errorf("a scenario that restarts Kafka = exit %d with %+v, want 0 and a note on the cache", code, r.Scenarios)
+	}
 }
 
 func TestKafkaStartsWithoutACacheThatIsDamagedOrOfAnotherMachine(t *testing.T) {

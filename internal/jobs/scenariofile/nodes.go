@@ -70,6 +70,15 @@ func (ns *nodeSet) start(ctx context.Context, node *netlab.Node, version string,
 	return node.RestartWith(ctx, version, changes.Static)
 }
 
+// hasAOTCache reports whether a node is Apache Kafka, and runs with Java's ahead-of-time cache.
+func (ns *nodeSet) hasAOTCache(ctx context.Context, node *netlab.Node) bool {
+	if node.Kind != topology.Kafka {
+		return false
+	}
+	status, err := node.Status(ctx)
+	return err == nil && status.AOTCache
+}
+
 // logStart returns where the output of a node's latest start begins.
 func (ns *nodeSet) logStart(name string) int64 { return ns.logStarts[name] }
 

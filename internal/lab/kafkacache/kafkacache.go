@@ -42,8 +42,10 @@ func Prepare(ctx context.Context, nodes []*topology.Node, progress func(string))
 			continue // the directory would not take the cache either
 		}
 		if isDue := repays || h.wasWanted; isDue && h.failure == "" {
-			progress("making Java's cache for Kafka " + cache.Home.Version + ", once, so that later labs start faster")
-			h.noteResult(ctx, cache.Make(ctx, trainer{cache.Home, n.Env["JAVA_HOME"]}.train))
+			phase := func(text string) {
+				progress("making Java's cache for Kafka " + cache.Home.Version + ", so that later labs start faster: " + text)
+			}
+			h.noteResult(ctx, cache.Make(ctx, trainer{cache.Home, n.Env["JAVA_HOME"], phase}.train))
 		}
 	}
 }

@@ -30,6 +30,7 @@ const (
 type trainer struct {
 	kafka    kafkahome.Home
 	javaHome string // of the node that needs the cache; "" for that of this process
+	progress func(string)
 }
 
 // train leaves the JVM's recording of such a lab at a path.
@@ -44,15 +45,18 @@ func (t trainer) train(ctx context.Context, recording string) (err error) {
 	if err != nil {
 		return err
 	}
+	t.progress("starting (1 of 3)")
 	lab, err := netlab.Up(ctx, resolved, netlab.Options{Temporary: true, KafkaRecording: recording})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, templab.Down(ctx, lab)) }()
+	t.progress("training (2 of 3)")
 	err = exercise(ctx, lab)
 	if err != nil {
 		return err
 	}
+	t.progress("saving (3 of 3)")
 	return lab.Nodes()[0].Stop(ctx)
 }
 

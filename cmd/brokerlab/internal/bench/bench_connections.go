@@ -61,7 +61,7 @@ Choose one target:
 --pid names it elsewhere. A target needs --yes or a confirmation if it is not on loopback, its process is not found, or its
 heap may be too small: see docs/safety.md. A run that could make a broker disconnect its other clients, or that cannot
 tell, needs --allow-eviction.
-- --lab: a broker of a running lab. --node may also name a load balancer (an exec node) that brokers advertise; memory, CPU
+- --lab: a broker of a running lab. A Kafka node that has started from Java's cache is restarted first. --node may also name a load balancer (an exec node) that brokers advertise; memory, CPU
 time and limits are then those of the brokers behind it.
 - --target: brokerlab or Apache Kafka in a temporary lab. Kafka is a release of "brokerlab kafka fetch", kafka:DIR or
 kafka:FILE.tgz. Its heap is that of --heap, or else of KAFKA_HEAP_OPTS, or else 1 GB.
