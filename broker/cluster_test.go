@@ -425,10 +425,11 @@ func TestUnregisteredBrokerIsRemovedUnlessStillRunning(t *testing.T) {
 func TestClusterWideChangesApplyToEveryBroker(t *testing.T) {
 	t.Parallel()
 	brokers, _ := startThreeProxies(t)
+	held := dial(t, brokers[1].Addr("INTERNAL")) // before the limit, which a closing connection of the start could still fill
+	roundTrip[*kmsg.ApiVersionsResponse](held, versionsRequest(3))
 	if code, message := alterBrokerConfigs(dial(t, brokers[0].Addr("PLAINTEXT")), "", map[string]*string{"max.connections.per.ip": new("1")}); code != 0 {
 		t.Fatalf("alter: %d %s", code, message)
 	}
-	held := dial(t, brokers[1].Addr("INTERNAL"))
 	testenv.Eventually(t, "broker 2 to refuse a second connection", func() bool {
 		r := dial(t, brokers[1].Addr("INTERNAL"))
 		defer r.close()

@@ -179,7 +179,7 @@ func (r *run) start(ctx context.Context, node *netlab.Node, version string, chan
 	if node.Kind == topology.Broker {
 		r.step.downtime = max(r.step.downtime, r.nodes.downtime(node.Name))
 	}
-	if r.nodes.hasAOTCache(ctx, node) {
+	if hasAOTCache(ctx, node) {
 		r.step.note(node.Name + " started from Java's cache, and so sooner than a real broker")
 	}
 	if a := r.admins.to(node.Name); err == nil && a != nil {

@@ -71,7 +71,7 @@ func (ns *nodeSet) start(ctx context.Context, node *netlab.Node, version string,
 }
 
 // hasAOTCache reports whether a node is Apache Kafka, and runs with Java's ahead-of-time cache.
-func (ns *nodeSet) hasAOTCache(ctx context.Context, node *netlab.Node) bool {
+func hasAOTCache(ctx context.Context, node *netlab.Node) bool {
 	if node.Kind != topology.Kafka {
 		return false
 	}
