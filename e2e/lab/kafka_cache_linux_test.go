@@ -138,7 +138,7 @@ func TestWithoutRootTheSecondRunMakesTheCache(t *testing.T) {
 	u := newOrdinaryUser(t)
 	u.installKafka(t)
 	u.writeScenario(t, pollersHead)
-	const ownReleases = "cp -R $BROKERLAB_KAFKA_DIR kafka; export BROKERLAB_KAFKA_DIR=$HOME/kafka\n"
+	const ownReleases = "cp -R $BROKERLAB_KAFKA_DIR kafka; rm -f kafka/*/jvm-*; export BROKERLAB_KAFKA_DIR=$HOME/kafka\n"
 	const run = "brokerlab run s.yaml --target kafka\n"
 	u.shell(t, 0, ownReleases+run+run+"test -O kafka/4.4.0/*.aot")
 }

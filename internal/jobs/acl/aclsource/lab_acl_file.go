@@ -9,7 +9,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
-	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkaversion"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -65,10 +64,13 @@ func checkedBroker(lab *topology.Lab) *topology.Node {
 // KafkaUsers. It is nil without such a file.
 func configFileOf(lab *topology.Lab) *serverconfig.Config {
 	n := checkedBroker(lab)
-	if n == nil || labconfig.FileOf(n) == nil {
+	if n == nil || n.ConfigSource == nil {
 		return nil
 	}
-	whole := labconfig.FileOf(n)
+	whole, _ := n.ConfigSource.File.(*serverconfig.File) // labconfig.FileOf builds only on Linux
+	if whole == nil {
+		return nil
+	}
 	part := &serverconfig.File{Settings: map[string]serverconfig.Setting{}, Release: whole.Release}
 	for _, key := range []string{authorizerKey, kafkaversion.FromProtocol, kafkaversion.FromZooKeeper} {
 		if value, isOverridden := n.ConfigSource.Overrides[key]; isOverridden {
