@@ -613,7 +613,7 @@ func (o *Owner) status() *Status {
 		n.LogStart = p.logStart
 		if p.cmd != nil && p.exited != nil && !isClosed(p.exited) {
 			n.PID = p.cmd.Process.Pid
-			n.AOTCache = p.hasCache
+			n.AOTCache = kafkahome.UsesAOTCache(p.cmd.Args)
 		}
 		p.mu.Unlock()
 	}

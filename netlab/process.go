@@ -42,7 +42,6 @@ type nodeProcess struct {
 	mu         sync.Mutex // guards the fields below
 	cmd        *exec.Cmd
 	logStart   int64         // the log offset at which the output of the latest start begins
-	hasCache   bool          // the latest start had Java's ahead-of-time cache
 	exited     chan struct{} // closed when the program has exited; nil before the first start
 	lastChange time.Time     // the time of the last start or exit
 	state      string
@@ -123,7 +122,6 @@ func (p *nodeProcess) launch(ctx context.Context) error {
 	p.mu.Lock()
 	p.cmd = cmd
 	p.logStart = logStart
-	p.hasCache = cacheOptions != nil
 	p.exited = exited
 	p.lastChange = time.Now()
 	p.state = StateRunning

@@ -11,8 +11,6 @@ import (
 	. "github.com/onsi/gomega"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 	"github.com/brokerlab/brokerlab/internal/lab/labclient"
@@ -66,14 +64,7 @@ func (d *timedDialer) dialContext(ctx context.Context, network, address string) 
 // login returns the SASL mechanism with which a franz-go client logs in as a user.
 func (s *Stage) login(user string) sasl.Mechanism {
 	GinkgoHelper()
-	password := s.password(user)
-	switch s.scramMechanism(user) {
-	case fleet.ScramSHA256:
-		return scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
-	case fleet.ScramSHA512:
-		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
-	}
-	return plain.Auth{User: user, Pass: password}.AsMechanism()
+	return labclient.Mechanism(s.scramMechanism(user), user, s.password(user))
 }
 
 // ClientSettings returns what any client library needs to connect as [Stage.Client] does: seeds, a dialer, a TLS

@@ -58,5 +58,6 @@ func isWordWithColon(n *yaml.Node) bool {
 	key, value := n.Content[0], n.Content[1]
 	hasBraces := key.Line != n.Line || key.Column != n.Column
 	isUnquoted := key.Kind == yaml.ScalarNode && key.Style == 0
-	return !hasBraces && isUnquoted && value.Tag == "!!null" && value.Value == ""
+	lacksValue := value.Tag == "!!null" && value.Value == ""
+	return !hasBraces && isUnquoted && lacksValue
 }

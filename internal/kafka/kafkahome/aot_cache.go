@@ -35,7 +35,7 @@ type AOTCache struct {
 	Home Home
 
 	java  string
-	owner fileOwner // of the libs directory
+	owner int // the user ID of the libs directory
 }
 
 // AOTCache returns the cache for the JVM and the options that these environment variables select. It returns false if
@@ -115,9 +115,9 @@ func describeFile(w io.Writer, path string) error {
 	return err
 }
 
-func ownerOf(info fs.FileInfo) fileOwner {
+func ownerOf(info fs.FileInfo) int {
 	stat, _ := info.Sys().(*syscall.Stat_t) // on Linux and macOS it has this type
-	return fileOwner{uid: int(stat.Uid), gid: int(stat.Gid)}
+	return int(stat.Uid)
 }
 
 // Options returns the options that make a JVM use the cache, or nil if there is none that is whole. A cache is code, so
@@ -125,7 +125,7 @@ func ownerOf(info fs.FileInfo) fileOwner {
 func (c AOTCache) Options() []string {
 	for _, path := range filesWithPrefix(c.Stem + ".") {
 		info, err := os.Lstat(path)
-		if err != nil || !info.Mode().IsRegular() || ownerOf(info).uid != c.owner.uid {
+		if err != nil || !info.Mode().IsRegular() || ownerOf(info) != c.owner {
 			continue
 		}
 		if named, err := c.pathFor(path); err == nil && named == path {

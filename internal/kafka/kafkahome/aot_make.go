@@ -77,7 +77,7 @@ func (c AOTCache) install(made string) error {
 		return err
 	}
 	const anyGroup = -1
-	err = errors.Join(file.Chmod(0o644), file.Chown(c.owner.uid, anyGroup), file.Sync(), file.Close())
+	err = errors.Join(file.Chmod(0o644), file.Chown(c.owner, anyGroup), file.Sync(), file.Close())
 	if err != nil {
 		return err
 	}

@@ -9,11 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/lab/labclient"
 	"github.com/brokerlab/brokerlab/internal/lab/templab"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -81,31 +79,20 @@ func (t trainer) labFile() *topology.File {
 
 // exercise administers the broker, and then writes and reads records with each kind of login.
 func exercise(ctx context.Context, lab *netlab.Lab) error {
-	if err := withClient(lab, "SSL", "admin", nil, func(c *kgo.Client) error { return administer(ctx, c) }); err != nil {
+	if err := withClient(lab, "SSL", "admin", "", func(c *kgo.Client) error { return administer(ctx, c) }); err != nil {
 		return err
 	}
 	use := func(c *kgo.Client) error { return produceAndConsume(ctx, c) }
 	return errors.Join(
-		withClient(lab, "PLAINTEXT", "", nil, func(c *kgo.Client) error { return c.Ping(ctx) }),
-		withClient(lab, "SASL_SSL", "alice", plainLogin, func(c *kgo.Client) error { return c.Ping(ctx) }),
-		withClient(lab, "SASL_SSL", "alice", scramLogin, use,
+		withClient(lab, "PLAINTEXT", "", "", func(c *kgo.Client) error { return c.Ping(ctx) }),
+		withClient(lab, "SASL_SSL", "alice", "PLAIN", func(c *kgo.Client) error { return c.Ping(ctx) }),
+		withClient(lab, "SASL_SSL", "alice", "SCRAM-SHA-512", use,
 			kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group), kgo.DefaultProduceTopic(topic)),
 	)
 }
 
-func plainLogin(user, password string) sasl.Mechanism {
-	return plain.Auth{User: user, Pass: password}.AsMechanism()
-}
-
-func scramLogin(user, password string) sasl.Mechanism {
-	return scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
-}
-
-// withClient calls use with a client of a listener. login is nil without SASL.
-func withClient(
-	lab *netlab.Lab, listener, user string, login func(user, password string) sasl.Mechanism,
-	use func(*kgo.Client) error, options ...kgo.Opt,
-) error {
+// withClient calls use with a client of a listener. mechanism is "" without SASL.
+func withClient(lab *netlab.Lab, listener, user, mechanism string, use func(*kgo.Client) error, options ...kgo.Opt) error {
 	settings, err := lab.ClientSettings(subnet, "", listener, user)
 	if err != nil {
 		return err
@@ -114,8 +101,8 @@ func withClient(
 	options = append(options, kgo.SeedBrokers(settings.Seeds...), kgo.Dialer(settings.DialTLSContext),
 		kgo.MetadataMinAge(retryAfter), kgo.RetryBackoffFn(func(int) time.Duration { return retryAfter }),
 		kgo.RequestRetries(int(trainingLimit/retryAfter)))
-	if login != nil {
-		options = append(options, kgo.SASL(login(settings.Username, settings.Password)))
+	if mechanism != "" {
+		options = append(options, kgo.SASL(labclient.Mechanism(mechanism, settings.Username, settings.Password)))
 	}
 	client, err := kgo.NewClient(options...)
 	if err != nil {

@@ -3,6 +3,10 @@
 package labclient
 
 import (
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
 	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 	"github.com/brokerlab/brokerlab/netlab"
 )
@@ -18,4 +22,15 @@ func OverTLS(dial tlsparams.Dial, lab *netlab.Lab, user string) (tlsparams.Dial,
 		return nil, err
 	}
 	return tlsparams.WrapDial(dial, config), nil
+}
+
+// Mechanism returns the franz-go mechanism for a user. Any name other than a SCRAM mechanism's selects PLAIN.
+func Mechanism(name, user, password string) sasl.Mechanism {
+	switch name {
+	case "SCRAM-SHA-256":
+		return scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
+	case "SCRAM-SHA-512":
+		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
+	}
+	return plain.Auth{User: user, Pass: password}.AsMechanism()
 }

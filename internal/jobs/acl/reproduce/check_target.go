@@ -9,9 +9,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
@@ -84,7 +81,7 @@ func (t *labTarget) clientOptions(l login, from netip.Addr) ([]kgo.Opt, error) {
 	options := []kgo.Opt{kgo.SeedBrokers(netip.AddrPortFrom(brokerAddr, port).String()), kgo.Dialer(dial)}
 	if l.listener.SASL() {
 		options = append(options,
-			kgo.SASL(saslMechanism(t.mechanismName(l.listener), l.user.SASLName(), l.user.Password)))
+			kgo.SASL(labclient.Mechanism(t.mechanismName(l.listener), l.user.SASLName(), l.user.Password)))
 	}
 	return options, nil
 }
@@ -92,17 +89,6 @@ func (t *labTarget) clientOptions(l login, from netip.Addr) ([]kgo.Opt, error) {
 // mechanismName returns the SASL mechanism that clients use on a listener of the broker.
 func (t *labTarget) mechanismName(l principal.Listener) string {
 	return netlab.Mechanism(&t.broker.Node, topology.Listener{Name: l.Name})
-}
-
-// saslMechanism returns the franz-go mechanism for a user. Any name other than a SCRAM mechanism's selects PLAIN.
-func saslMechanism(name, user, password string) sasl.Mechanism {
-	switch name {
-	case "SCRAM-SHA-256":
-		return scram.Auth{User: user, Pass: password}.AsSha256Mechanism()
-	case "SCRAM-SHA-512":
-		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism()
-	}
-	return plain.Auth{User: user, Pass: password}.AsMechanism()
 }
 
 // findSubnet returns the lab's subnet that contains an address, or nil.

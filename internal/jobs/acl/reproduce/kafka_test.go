@@ -27,6 +27,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/dev/testenv/testkafka"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/lab/labclient"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -230,7 +231,7 @@ func (k *realKafka) clientOptions(l generatedListener, c client, from netip.Addr
 	brokerAddr := k.lab.Nodes()[0].Addr(from.Is6())
 	options := []kgo.Opt{kgo.SeedBrokers(netip.AddrPortFrom(brokerAddr, l.port).String()), kgo.Dialer(dial)}
 	if strings.HasPrefix(l.protocol, "SASL") && c.user != "" {
-		options = append(options, kgo.SASL(saslMechanism(l.mechanism, c.user, "secret")))
+		options = append(options, kgo.SASL(labclient.Mechanism(l.mechanism, c.user, "secret")))
 	}
 	return options, nil
 }

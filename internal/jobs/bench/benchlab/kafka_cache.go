@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
@@ -33,7 +34,7 @@ func DropKafkaCache(
 		if err != nil {
 			return err
 		}
-		clients, err := countClients(node)
+		clients, err := countClients(n)
 		switch {
 		case err != nil:
 			return err
@@ -64,22 +65,8 @@ func RefuseKafkaCache(targets []connbench.Target) error {
 }
 
 // countClients counts the connections of a node's listeners, without those that the lab adds for its brokers.
-func countClients(node *netlab.Node) (count int, _ error) {
-	ns, err := node.Netns()
-	if err != nil {
-		return 0, err
-	}
-	var diag *sockdiag.Conn
-	err = ns.Do(func() (openErr error) {
-		diag, openErr = sockdiag.Open()
-		return openErr
-	})
-	if err != nil {
-		return 0, err
-	}
-	defer diag.Close() //nolint:errcheck // only read
-	const anyPort = 0
-	sockets, err := diag.Dump(anyPort, sockdiag.Set(sockdiag.Established))
+func countClients(node *netlab.NodeStatus) (count int, _ error) {
+	sockets, err := target.DumpSockets(node.Netns, sockdiag.Established)
 	for i := range sockets {
 		if slices.Contains(node.Ports, sockets[i].Local.Port()) {
 			count++
