@@ -2,7 +2,8 @@
 
 //go:build ignore
 
-// Gives the outgoing TCP connections of each cgroup a source address, and counts them.
+// Gives the outgoing TCP connections of each cgroup a source address of the destination's family,
+// and counts them.
 
 #include <linux/bpf.h>
 #include <bpf/bpf_endian.h>
@@ -16,10 +17,20 @@
 
 char LICENSE[] SEC("license") = "Dual BSD/GPL";
 
-struct client {
-	__u8 address[16]; /* IPv4 as ::ffff:a.b.c.d */
+/* A client's address of one family, and its connections from there. */
+struct origin {
+	__u8 address[16]; /* IPv4 as ::ffff:a.b.c.d; all 0 if the client has none */
 	__u64 attempts;
 	__s64 open;
+};
+
+struct client {
+	struct origin ipv4, ipv6;
+};
+
+struct owner {
+	__u64 cgroup;
+	__u64 is_ipv4;
 };
 
 /*
@@ -34,14 +45,14 @@ struct {
 } clients SEC(".maps");
 
 /*
- * The ID of the cgroup that connected a socket, from connect(2) until the socket is freed. If the
- * entry cannot be allocated, connect(2) fails.
+ * The cgroup that connected a socket, and the family, from connect(2) until the socket is freed. If
+ * the entry cannot be allocated, connect(2) fails.
  */
 struct {
 	__uint(type, BPF_MAP_TYPE_SK_STORAGE);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
 	__type(key, int);
-	__type(value, __u64);
+	__type(value, struct owner);
 } owners SEC(".maps");
 
 static __always_inline int is_ipv4(const __u32 a[4])
@@ -77,8 +88,8 @@ static __always_inline long bind_source(struct bpf_sock_addr *ctx, int family, c
 /*
  * Binds a TCP socket to the address of the client whose cgroup the thread is in, and records that
  * client as the socket's owner. A socket that connects to a loopback address is not bound. Refuses
- * the connection if the thread's cgroup is not a client's, if a non-loopback destination has
- * another address family than the client, or if binding or recording fails. Other protocols are
+ * the connection if the thread's cgroup is not a client's, if the client has no address in the
+ * family of a non-loopback destination, or if binding or recording fails. Other protocols are
  * allowed.
  */
 static __always_inline int on_connect(struct bpf_sock_addr *ctx, int family, const __u32 to[4])
@@ -89,10 +100,12 @@ static __always_inline int on_connect(struct bpf_sock_addr *ctx, int family, con
 	struct client *c = bpf_map_lookup_elem(&clients, &id);
 	if (!c)
 		return REFUSE;
-	const __u32 *from = (const __u32 *)c->address;
-	if (!is_loopback(to) && (is_ipv4(to) != is_ipv4(from) || bind_source(ctx, family, from)))
+	struct owner owner = {.cgroup = id, .is_ipv4 = is_ipv4(to)};
+	const __u32 *from = (const __u32 *)(owner.is_ipv4 ? c->ipv4.address : c->ipv6.address);
+	bool has_address = from[0] | from[1] | from[2] | from[3];
+	if (!is_loopback(to) && (!has_address || bind_source(ctx, family, from)))
 		return REFUSE;
-	if (!bpf_sk_storage_get(&owners, ctx->sk, &id, BPF_SK_STORAGE_GET_F_CREATE))
+	if (!bpf_sk_storage_get(&owners, ctx->sk, &owner, BPF_SK_STORAGE_GET_F_CREATE))
 		return REFUSE;
 	return ALLOW;
 }
@@ -122,17 +135,18 @@ int on_state(struct bpf_sock_ops *ctx)
 	if (op != BPF_SOCK_OPS_TCP_CONNECT_CB && op != BPF_SOCK_OPS_STATE_CB)
 		return ALLOW;
 	struct bpf_sock *sk = ctx->sk;
-	__u64 *id = sk ? bpf_sk_storage_get(&owners, sk, 0, 0) : 0;
-	struct client *c = id ? bpf_map_lookup_elem(&clients, id) : 0;
+	struct owner *owner = sk ? bpf_sk_storage_get(&owners, sk, 0, 0) : 0;
+	struct client *c = owner ? bpf_map_lookup_elem(&clients, &owner->cgroup) : 0;
 	if (!c)
 		return ALLOW;
+	struct origin *from = owner->is_ipv4 ? &c->ipv4 : &c->ipv6;
 	/* A relaxed add is the only atomic operation that the arm64 JIT has before Linux 5.18. */
 	if (op == BPF_SOCK_OPS_TCP_CONNECT_CB) {
-		__atomic_fetch_add(&c->attempts, 1, __ATOMIC_RELAXED);
+		__atomic_fetch_add(&from->attempts, 1, __ATOMIC_RELAXED);
 		bpf_sock_ops_cb_flags_set(ctx, ctx->bpf_sock_ops_cb_flags | BPF_SOCK_OPS_STATE_CB_FLAG);
 	} else {
 		int change = (after == BPF_TCP_ESTABLISHED) - (before == BPF_TCP_ESTABLISHED);
-		__atomic_fetch_add(&c->open, change, __ATOMIC_RELAXED);
+		__atomic_fetch_add(&from->open, change, __ATOMIC_RELAXED);
 	}
 	return ALLOW;
 }

@@ -3,10 +3,10 @@
 // Package source sets the source address for programs that cannot bind one, and counts their TCP connections in the
 // kernel.
 //
-// [Attach] takes an empty cgroup and creates a threaded cgroup below it for each client address. [Clients.Join] moves a
+// [Attach] takes an empty cgroup and creates a threaded cgroup below it for each client. [Clients.Join] moves a
 // thread into a client's cgroup. That thread, and every thread that it starts later, then makes its TCP connections
-// from the client's address. Its connect(2) fails with EPERM if the destination's address family differs from the
-// client's, or if the socket cannot be bound. Loopback destinations are exempt: either family is allowed, and the
+// from the client's address of the destination's family. Its connect(2) fails with EPERM if the client has no such
+// address, or if the socket cannot be bound. Loopback destinations are exempt: either family is allowed, and the
 // kernel chooses the source address.
 //
 // A thread that is in the parent cgroup, and not in a client's, gets EPERM for every TCP connect(2). UDP is not
@@ -38,15 +38,21 @@ type Clients struct {
 	links     []link.Link
 }
 
-// Count holds the TCP connection counts of one client.
+// Addresses are the source addresses of one client. It lacks a family whose address is not valid.
+type Addresses struct{ IPv4, IPv6 netip.Addr }
+
+// Counts holds the TCP connection counts of one client, by the family of the destination.
+type Counts struct{ IPv4, IPv6 Count }
+
+// Count holds the TCP connection counts of one client and family.
 type Count struct {
 	Attempts int // connection attempts since [Attach]
 	Open     int // connections in the state ESTABLISHED
 }
 
-// Attach attaches the programs to cgroup and creates one client for each address. The programs stay attached until
+// Attach attaches the programs to cgroup and creates the clients. The programs stay attached until
 // Close or the exit of this process. The caller must remove the cgroups.
-func Attach(cgroup string, addresses []netip.Addr) (*Clients, error) {
+func Attach(cgroup string, addresses []Addresses) (*Clients, error) {
 	c := &Clients{cgroup: cgroup}
 	err := c.load(len(addresses))
 	for i := 0; err == nil && i < len(addresses); i++ {
@@ -83,8 +89,8 @@ func (c *Clients) load(clients int) error {
 	return nil
 }
 
-// add creates a client's threaded cgroup, and stores its source address in the "clients" map.
-func (c *Clients) add(client int, address netip.Addr) error {
+// add creates a client's threaded cgroup, and stores its source addresses in the "clients" map.
+func (c *Clients) add(client int, addresses Addresses) error {
 	dir := filepath.Join(c.cgroup, strconv.Itoa(client))
 	var stat unix.Stat_t
 	err := os.Mkdir(dir, 0o700)
@@ -97,7 +103,10 @@ func (c *Clients) add(client int, address netip.Addr) error {
 		return fmt.Errorf("create a threaded cgroup: %w", err)
 	}
 	c.cgroupIDs = append(c.cgroupIDs, stat.Ino) // a cgroup's ID is its inode number
-	return c.objects.Clients.Put(stat.Ino, sourceClient{Address: address.As16()})
+	var value sourceClient
+	value.Ipv4.Address = addresses.IPv4.As16() // all 0 for an invalid address
+	value.Ipv6.Address = addresses.IPv6.As16()
+	return c.objects.Clients.Put(stat.Ino, &value)
 }
 
 // Join moves a thread into a client's cgroup. The thread's process must be in the cgroup that was passed to [Attach].
@@ -107,14 +116,17 @@ func (c *Clients) Join(client, thread int) error {
 }
 
 // Counts returns the count of each client.
-func (c *Clients) Counts() ([]Count, error) {
-	counts := make([]Count, len(c.cgroupIDs))
+func (c *Clients) Counts() ([]Counts, error) {
+	counts := make([]Counts, len(c.cgroupIDs))
 	for i, id := range c.cgroupIDs {
 		var value sourceClient
 		if err := c.objects.Clients.Lookup(id, &value); err != nil {
 			return nil, fmt.Errorf("read the kernel's count of connections: %w", err)
 		}
-		counts[i] = Count{Attempts: int(value.Attempts), Open: int(value.Open)}
+		counts[i] = Counts{
+			IPv4: Count{Attempts: int(value.Ipv4.Attempts), Open: int(value.Ipv4.Open)},
+			IPv6: Count{Attempts: int(value.Ipv6.Attempts), Open: int(value.Ipv6.Open)},
+		}
 	}
 	return counts, nil
 }

@@ -14,10 +14,25 @@ import (
 )
 
 type sourceClient struct {
-	_        structs.HostLayout
-	Address  [16]uint8
-	Attempts uint64
-	Open     int64
+	_    structs.HostLayout
+	Ipv4 struct {
+		_        structs.HostLayout
+		Address  [16]uint8
+		Attempts uint64
+		Open     int64
+	}
+	Ipv6 struct {
+		_        structs.HostLayout
+		Address  [16]uint8
+		Attempts uint64
+		Open     int64
+	}
+}
+
+type sourceOwner struct {
+	_      structs.HostLayout
+	Cgroup uint64
+	IsIpv4 uint64
 }
 
 // Names of all BPF objects in the ELF.

@@ -251,6 +251,9 @@ func (l *Lab) ClientSources() int {
 		if c.App != nil || c.Reconnect.Preset != "never" {
 			perClient = len(l.ClientBrokers()) + 1 // and its bootstrap listener
 		}
+		if c.App != nil && c.Families().Both() {
+			perClient *= 2 // it has two addresses
+		}
 		pairs += c.Count * perClient
 	}
 	return min(pairs, most)

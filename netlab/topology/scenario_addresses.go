@@ -19,7 +19,7 @@ func (r *resolver) resolveClientOrigin(path string, f *FileClients, c *Clients, 
 		r.errorAt(path+".addresses", "a group has from or addresses, not both")
 	default:
 		for i, text := range f.Addresses {
-			if err := c.addAddress(text, lab); err != nil {
+			if err := c.addAddress(text, f.App != "", lab); err != nil {
 				r.errorAt(fmt.Sprintf("%s.addresses[%d]", path, i), "%v", err)
 				return
 			}
@@ -28,9 +28,9 @@ func (r *resolver) resolveClientOrigin(path string, f *FileClients, c *Clients, 
 }
 
 // addAddress parses one entry of the "addresses" key, ADDRESS or ADDRESS*N, and appends the address to c.Addresses once
-// or N times. It stores no more addresses than the group has clients. The first entry sets c.Subnet and c.From, and
-// later ones must have the same subnet and address family.
-func (c *Clients) addAddress(text string, lab *Lab) error {
+// or N times. It stores no more addresses of a family than the group has clients. All entries must be in one subnet, and
+// only applications can have both families.
+func (c *Clients) addAddress(text string, isApp bool, lab *Lab) error {
 	host, countText, repeated := strings.Cut(text, "*")
 	address, err := netip.ParseAddr(strings.TrimSpace(host))
 	count := 1
@@ -43,17 +43,23 @@ func (c *Clients) addAddress(text string, lab *Lab) error {
 	i := slices.IndexFunc(lab.Subnets, func(s Subnet) bool {
 		return slices.ContainsFunc(s.Prefixes, func(p netip.Prefix) bool { return p.Contains(address) })
 	})
+	k := slices.IndexFunc(c.origins, func(o Origin) bool { return o.From.Addr().Is6() == address.Is6() })
 	switch {
 	case i < 0:
 		return fmt.Errorf("%s is not inside a subnet of the lab", address)
-	case c.Subnet == "":
-		c.Subnet, c.From = lab.Subnets[i].Name, netip.PrefixFrom(address, address.BitLen())
-	case c.Subnet != lab.Subnets[i].Name || address.Is6() != c.From.Addr().Is6():
-		return fmt.Errorf("%s differs from %s in subnet or address family: give it a group of its own",
-			address, c.From.Addr())
+	case len(c.origins) > 0 && c.origins[0].Subnet != lab.Subnets[i].Name:
+		return fmt.Errorf("%s differs from %s in its subnet: give it a group of its own", address, c.origins[0].From.Addr())
+	case len(c.origins) > 0 && k < 0 && !isApp:
+		return fmt.Errorf("%s differs from %s in its address family, and only an application has one address of each: "+
+			"add app, or give it a group of its own", address, c.origins[0].From.Addr())
+	case k < 0:
+		k = len(c.origins)
+		c.origins = append(c.origins, Origin{Subnet: lab.Subnets[i].Name, From: netip.PrefixFrom(address, address.BitLen())})
 	}
-	clientsWithoutAddress := min(c.Count, maxClients) - len(c.Addresses)
+	o := &c.origins[k]
+	clientsWithoutAddress := min(c.Count, maxClients) - len(o.Addresses)
 	for range min(count, clientsWithoutAddress) {
+		o.Addresses = append(o.Addresses, address)
 		c.Addresses = append(c.Addresses, address)
 	}
 	return nil

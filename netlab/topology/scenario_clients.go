@@ -56,11 +56,11 @@ func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Cli
 	if !r.addToTotals(path, &group) {
 		return group
 	}
-	r.resolveExtraOriginTargets(path, &group, lab)
 	protocol := r.optionalEnum(path, "protocol", f.Protocol, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 	group.Protocol = cmp.Or(protocol, group.Listener.Protocol)
 	r.resolveClientUser(path, f, &group, lab)
 	r.resolveClientApp(path, f, &group, lab)
+	r.resolveOriginTargets(path, &group, lab)
 	r.resolveClientBehaviour(path, f, &group, lab)
 	r.resolveClientSASL(path, f, &group)
 	acks := strings.Replace(string(f.Acks), "-1", "all", 1) // in Kafka, -1 means all
@@ -75,7 +75,7 @@ func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Cli
 }
 
 // resolveClientSource resolves a client group's "from" key: a CIDR range or address inside a subnet, the name of a
-// subnet (which selects its first prefix), or the name of an entry that generates several subnets. It defaults to the
+// subnet, or the name of an entry that generates several subnets. A name stands for all prefixes. It defaults to the
 // lab's only subnet.
 func (r *resolver) resolveClientSource(path, from string, group *Clients, lab *Lab) {
 	if from == "" {
@@ -93,17 +93,17 @@ func (r *resolver) resolveClientSource(path, from string, group *Clients, lab *L
 		r.errorAt(path+".from", "%s has host bits set: did you mean %s?", from, sourceRange.Masked())
 		return
 	}
+	containsRange := func(p netip.Prefix) bool {
+		return err == nil && p.Bits() <= sourceRange.Bits() && p.Contains(sourceRange.Addr())
+	}
 	for i := range lab.Subnets {
-		s := &lab.Subnets[i]
-		for _, subnetPrefix := range s.Prefixes {
-			switch {
-			case s.Name == from:
-				group.Subnet, group.From = s.Name, subnetPrefix
-				return
-			case err == nil && subnetPrefix.Bits() <= sourceRange.Bits() && subnetPrefix.Contains(sourceRange.Addr()):
-				group.Subnet, group.From = s.Name, sourceRange
-				return
-			}
+		switch s := &lab.Subnets[i]; {
+		case s.Name == from:
+			group.spreadOver(*s)
+			return
+		case slices.ContainsFunc(s.Prefixes, containsRange):
+			group.origins = []Origin{{Subnet: s.Name, From: sourceRange}}
+			return
 		}
 	}
 	if err == nil {
@@ -111,7 +111,7 @@ func (r *resolver) resolveClientSource(path, from string, group *Clients, lab *L
 		return
 	}
 	if r.checkKnown(path+".from", "subnet", from, append(naturalKeys(r.generatedSubnets), lab.subnetNames()...)) {
-		group.spreadOver(r.generatedSubnets[from])
+		group.spreadOver(r.generatedSubnets[from]...)
 	}
 }
 
@@ -130,6 +130,11 @@ func (r *resolver) resolveClientTargets(path string, f *FileClients, group *Clie
 	if len(targets) == 0 {
 		targets = brokers
 	}
+	destinations := targets
+	if f.App != "" { // it goes on to the addresses that the brokers advertise
+		destinations = slices.Concat(targets, brokers)
+	}
+	group.keepUsableFamilies(destinations, lab)
 	validTargets := append(lab.nodeNames(func(n *Node) bool { return n.Kind == Exec }), brokers...)
 	for _, name := range targets {
 		if !r.checkKnown(path+".to", "broker or exec node", name, validTargets) {
@@ -148,7 +153,7 @@ func (r *resolver) resolveClientTargets(path string, f *FileClients, group *Clie
 			group.Broker, group.Listener = broker.Name, l
 		}
 		port := r.resolveClientPort(path, uint16(f.Port), l.Port, node)
-		a := node.Addr(group.From.Addr().Is6()) // the node's address in the clients' address family
+		a := group.addressFor(node)
 		if group.From.IsValid() && a.IsValid() {
 			group.To = append(group.To, Endpoint{name, netip.AddrPortFrom(a, port)})
 		} else if group.From.IsValid() {

@@ -24,12 +24,12 @@ type FileClients struct {
 	// Client configs of an application, by the library's names. A model of the library accepts only the configs that it
 	// implements.
 	Properties map[string]Text `json:"properties,omitempty"`
-	// A subnet, or a CIDR range or address inside one. The clients are spread over its addresses. The name of a subnet
-	// entry with "count" spreads them over all of its subnets, in both address families. Default: the lab's only
-	// subnet.
+	// A subnet, or a CIDR range or address inside one. The clients are spread over its addresses. A subnet's name means
+	// all of its prefixes, so an application has one address of each family. The name of a subnet entry with "count"
+	// means all of its subnets. Default: the lab's only subnet.
 	From string `json:"from,omitempty"`
 	// Instead of "from": the clients' addresses, used in turn. ADDRESS*N repeats an address N times. All must be in one
-	// subnet and of one address family.
+	// subnet. Only applications can have both address families: each then takes one address of each.
 	Addresses Strings `json:"addresses,omitempty"`
 	// The node or nodes to connect to: brokers, or an exec node such as a load balancer. Default: the brokers, evenly.
 	To Strings `json:"to,omitempty"`
@@ -99,7 +99,7 @@ type FileReconnect struct {
 	Jitter Text `json:"jitter,omitempty"`
 }
 
-// Clients is a resolved client group. If it has several [Clients.Origins], the fields Subnet, From and To describe the
+// Clients is a resolved client group. If it has several [Clients.Origins], the fields Subnet and From describe the
 // first.
 type Clients struct {
 	At     Position
@@ -107,7 +107,7 @@ type Clients struct {
 	Count  int
 	Subnet string
 	From   netip.Prefix // the source range, within Subnet
-	To     []Endpoint
+	To     []Endpoint   // one for each target, in the family of From if the node has it
 	// Addresses, if not empty, are the source addresses, which the clients use in turn. From is then the first of them.
 	Addresses []netip.Addr
 	// Broker is the node whose Listener the clients use, directly or through an exec node.
@@ -140,7 +140,7 @@ type Clients struct {
 	Reconnect                    Reconnect
 	SetupTimeout, RequestTimeout time.Duration // 0 selects the timeout of the reconnect preset, or the default
 
-	extraOrigins []Origin // the group's further source ranges, after the one that Subnet, From and To describe
+	origins []Origin // without First and Count
 }
 
 // Endpoint is a port of a node.

@@ -67,10 +67,10 @@ func (r *stepResolver) moveProblem(n *Node, newAddresses []netip.Addr) string {
 	case slices.ContainsFunc(newAddresses, netip.Addr.Is6) || !hasIPv6:
 		return ""
 	}
-	isIPv6 := func(o Origin) bool { return o.From.Addr().Is6() }
 	for i := range r.groups {
-		if g := &r.groups[i]; slices.ContainsFunc(g.Origins(), isIPv6) {
-			return fmt.Sprintf("group %s connects over IPv6, so it needs a new IPv6 address too", g.Name)
+		if g := &r.groups[i]; g.Families().IPv6 {
+			return fmt.Sprintf("group %s connects over IPv6, so it needs a new IPv6 address too, "+
+				"or the group an IPv4 range under from", g.Name)
 		}
 	}
 	return ""

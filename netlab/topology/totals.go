@@ -17,7 +17,7 @@ func (t clientTotals) exceeded() bool { return t.clients > maxTotalClients || t.
 // addToTotals counts a group, and reports whether the scenario is still within its limits.
 func (r *resolver) addToTotals(path string, c *Clients) bool {
 	r.totals.clients += min(max(c.Count, 0), maxClients) // another count has been reported already
-	r.totals.routes += len(c.Origins()) * max(len(c.To), 1)
+	r.totals.routes += len(c.origins) * max(len(c.To), 1)
 	switch {
 	case r.totals.clients > maxTotalClients:
 		r.errorAt(path+".count", "with group %s, the file has %d clients: want at most %d in all groups",

@@ -13,12 +13,13 @@ import (
 // machine runs on the member's goroutine and never waits for the network: each connection attempt and each request has
 // its own goroutine, which posts the result to the inbox.
 //
-// An application bootstraps at its route's targets, and then uses only the addresses that Metadata and FindCoordinator
+// An application bootstraps at its routes' targets, and then uses only the addresses that Metadata and FindCoordinator
 // return.
 type application struct {
 	*member
 	library *library
 	health  *health.App
+	routes  []*route // one for each address family that it has
 
 	// now is when the current pass of the state machine began, and nextWakeup is when the next pass must begin at the
 	// latest.
@@ -107,13 +108,14 @@ func (j *job) schedule(due time.Time) {
 
 // attachApplication turns m into an application, with one peer for each bootstrap server. The caller holds the
 // population's lock.
-func attachApplication(m *member) {
-	a := &application{member: m, library: m.cohort.library, health: m.cohort.health.Add(m.index)}
+func attachApplication(m *member, routes []*route) {
+	a := &application{member: m, routes: routes, library: m.cohort.library, health: m.cohort.health.Add(m.index)}
 	a.nextPartition = m.index
 	m.app = a
-	for i := range m.route.targets {
+	servers := a.bootstrapServers()
+	for i := range servers {
 		p := a.newPeer(int32(-1 - i)) // bootstrap servers have negative node IDs
-		p.nextTarget = m.route.targets[(m.index+i)%len(m.route.targets)]
+		p.setAddresses(servers[(m.index+i)%len(servers)])
 		p.eligible = true
 		a.peers = append(a.peers, p)
 	}

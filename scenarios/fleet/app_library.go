@@ -82,6 +82,8 @@ type library struct {
 	maxBatch                  int // the default value, in bytes, of the config that maxBatchConfig names
 	maxBatchConfig            string
 
+	familyChoice
+
 	// bootstrapConnections is the number of bootstrap servers that the library connects to when it starts, one for each
 	// of its first requests. It keeps those connections until they are idle. With 0, it opens one and closes it as soon
 	// as it has metadata.
@@ -152,7 +154,7 @@ func libraries() map[string]library {
 		maxBatchConfig: "message.max.bytes",
 		rebootstraps:   true, resetsOnRebootstrap: true, scanInterval: time.Second, metadataMaxAge: 5 * time.Minute,
 		deliveryTimeout: 5 * time.Minute, bufferRecords: 100_000, bufferBytes: 1 << 30, commitWait: 40 * time.Second,
-		deniedBackoff: 5 * time.Second,
+		deniedBackoff: 5 * time.Second, familyChoice: familyChoice{draws: true},
 	}
 	javaProducer := java
 	javaConsumer := java

@@ -17,12 +17,13 @@ const coordinatorNode = math.MaxInt32
 // the group's tally like any other connection. That member never runs: the application's state machine owns its fields.
 type peer struct {
 	member
-	node     int32 // the broker's node ID; negative for a bootstrap server
-	eligible bool  // the peer may be used for requests that any broker can serve, such as Metadata
-	busy     bool  // a connection attempt or a request is in progress
-	up       bool  // conn has completed its setup
-	down     bool  // the latest attempt or connection failed
-	retired  bool  // conn is marked for closing
+	addresses addresses // nextTarget is one of them
+	node      int32     // the broker's node ID; negative for a bootstrap server
+	eligible  bool      // the peer may be used for requests that any broker can serve, such as Metadata
+	busy      bool      // a connection attempt or a request is in progress
+	up        bool      // conn has completed its setup
+	down      bool      // the latest attempt or connection failed
+	retired   bool      // conn is marked for closing
 	// pacedRequests is the number of further requests that are kept small because a recent response was throttled: see
 	// batchSize.
 	pacedRequests int
@@ -42,8 +43,8 @@ func (a *application) newPeer(node int32) *peer {
 	return p
 }
 
-// updatePeer returns the peer of a node, and creates it if necessary. It sets the peer's target to the advertised host
-// and port, and retires its connection if the target has changed.
+// updatePeer returns the peer of a node, and creates it if necessary. It sets the peer's addresses to those of the
+// advertised host and port, and retires its connection if they have changed.
 func (a *application) updatePeer(node int32, host string, port int32) *peer {
 	i := slices.IndexFunc(a.peers, func(p *peer) bool { return p.node == node })
 	if i < 0 {
@@ -51,12 +52,18 @@ func (a *application) updatePeer(node int32, host string, port int32) *peer {
 		a.update(func(*Tally) { a.peers = append(a.peers, a.newPeer(node)) })
 	}
 	p := a.peers[i]
-	bootstrapAddr := a.route.targets[0].Address.Addr() // selects the address family
-	if target := p.resolve(host, uint16(port), bootstrapAddr); target != p.nextTarget {
-		p.nextTarget = target
+	all := a.resolveAll(host, uint16(port))
+	p.noteAdvertised(host, all[all.first()])
+	if all != p.addresses {
+		p.setAddresses(all)
 		p.retire()
 	}
 	return p
+}
+
+func (p *peer) setAddresses(all addresses) {
+	p.addresses = all
+	p.nextTarget = all[all.first()]
 }
 
 // name returns the peer's host name, or its address if it has no name.
@@ -150,6 +157,7 @@ func (a *application) ensureReady(ctx context.Context, p *peer) bool {
 // immediately.
 func (a *application) connect(ctx context.Context, p *peer) {
 	p.lastUsed = a.now
+	a.chooseFamily(p)
 	if !p.nextTarget.Address.IsValid() {
 		a.unreachable = true
 		a.handleDisconnect(p, p.countUnresolved(p.nextTarget))

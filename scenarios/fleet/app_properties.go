@@ -200,6 +200,7 @@ func (l *library) javaProperties() map[string]property {
 			field: &l.maxBlock, maxValue: maxLong, minModelled: jvmStart,
 		},
 		"enable.idempotence": boolProperty{&l.idempotent, []string{"true"}, []string{"false"}},
+		PreferIPv6Property:   boolProperty{&l.prefersIPv6, []string{"true"}, []string{"false"}},
 	}
 }
 

@@ -182,6 +182,7 @@ func (m *member) newClient(ctx context.Context, target Target) (*client, error) 
 	c.setupDeadline = time.Now().Add(setupTimeout)
 	m.update(func(t *Tally) {
 		t.Counts[CountAttempts]++
+		t.Health.Dialled.Add(target.Address.Addr())
 		m.client = c
 		m.attemptedAt = time.Now()
 		m.target = target

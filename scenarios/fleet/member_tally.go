@@ -297,7 +297,7 @@ func (m *member) addConnectionToTally(tally *Tally, now time.Time) {
 		tally.Throttled++
 	}
 	if m.state == connected && m.sentAt.IsZero() {
-		tally.Open++
+		m.countOpen(tally)
 		return // neither the setup nor a request is in progress
 	}
 	r := m.client.record()
@@ -307,9 +307,14 @@ func (m *member) addConnectionToTally(tally *Tally, now time.Time) {
 	}
 	m.addUnfinished(tally.Pending, &r, now)
 	if r.Connect > 0 {
-		tally.Open++
+		m.countOpen(tally)
 	}
 	if r.Outcome == Opening {
 		tally.Opening++
 	}
+}
+
+func (m *member) countOpen(tally *Tally) {
+	tally.Open++
+	tally.Health.Connected.Add(m.target.Address.Addr())
 }

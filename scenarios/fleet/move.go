@@ -34,13 +34,17 @@ func (m *member) applyMove(target Target) Target {
 	return target
 }
 
-// resolve returns the target for a broker's advertised host and port, in the address family of currentAddr. If the host
-// is an IP address, resolve remembers the target, so that [Population.Move] does not affect that target.
+// resolve returns the target for a broker's advertised host and port, in the address family of currentAddr.
 func (m *member) resolve(host string, port uint16, currentAddr netip.Addr) Target {
 	target := m.cohort.resolve(host, port, currentAddr)
+	m.noteAdvertised(host, target)
+	return target
+}
+
+// noteAdvertised remembers a target if its advertised host is an IP address, so that [Population.Move] does not affect it.
+func (m *member) noteAdvertised(host string, target Target) {
 	m.literalTarget = Target{}
 	if _, err := netip.ParseAddr(host); err == nil {
 		m.literalTarget = target
 	}
-	return target
 }

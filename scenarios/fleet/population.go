@@ -40,6 +40,7 @@ type Cohort struct {
 	// the next, at the pace of Rate and Parallel. Each client has the same address and target as without it.
 	ByTarget bool
 	// Origins, if there are any, replace Source, FirstAddress and Targets. The clients are spread evenly over them.
+	// Applications are spread over those of each address family, so each has one address of each.
 	Origins []Origin
 	Hosts   []Host
 	// Pinned keeps producers and consumers at their target, such as a load balancer, if the cluster has only one
@@ -126,7 +127,7 @@ func (c *cohortState) forgetAnswers() {
 }
 
 // NewPopulation returns a population without clients. It stops when the fleet is closed. The seed determines all
-// jitter.
+// jitter and draws.
 func NewPopulation(f *Fleet, seed int64) *Population {
 	return &Population{fleet: f, seed: seed, epoch: time.Now().Add(-time.Second), cohorts: map[string]*cohortState{}}
 }
@@ -199,8 +200,8 @@ func (p *Population) start(cohort *cohortState, now time.Time) {
 	cohort.running.Add(len(members))
 	for k := range members {
 		turn := cohort.turn(k)
-		clientNumber := cohort.clientInTurn(turn, len(routes[0].targets))
-		memberRoute := &routes[clientNumber*len(routes)/cohort.Count]
+		clientNumber := cohort.clientInTurn(turn, len(routes[0][0].targets))
+		memberRoute := cohort.routeOf(clientNumber, routes[0])
 		m := &member{
 			population: p, cohort: cohort, route: memberRoute, index: clientNumber, id: -1, waitingSince: now,
 			state: waiting, targetIndex: clientNumber,
@@ -214,7 +215,11 @@ func (p *Population) start(cohort *cohortState, now time.Time) {
 		m.due = m.waitingSince
 		members[k] = m
 		if cohort.library != nil {
-			attachApplication(m)
+			own := make([]*route, len(routes))
+			for i, set := range routes {
+				own[i] = cohort.routeOf(clientNumber, set)
+			}
+			attachApplication(m, own)
 		}
 	}
 	p.launch(cohort)

@@ -21,7 +21,7 @@ type Origin struct {
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// FirstAddress is the index of the first client's address.
 	FirstAddress int `json:"firstAddress,omitempty"`
-	// Targets are the cohort's listeners, in the origin's address family.
+	// Targets are the cohort's listeners, in the origin's address family. Applications need them in only one family.
 	Targets []Target `json:"targets"`
 }
 
@@ -65,6 +65,7 @@ type route struct {
 	source       Source
 	firstAddress int // the index in source of the address that client 0 would have
 	targets      []Target
+	family       netip.Addr // any address of its family
 }
 
 // groupFor returns a copy of the cohort's group with the address and the TLS server name of target.
@@ -79,19 +80,39 @@ func (c *cohortState) groupFor(target Target) *preparedGroup {
 	return cached.(*preparedGroup)
 }
 
-// routes returns one route for each origin, or a single route if the cohort has no origins. Each origin gets a
-// consecutive range of clients, which take the origin's targets in turn.
-func (c *cohortState) routes() []route {
+// routes returns the sets of routes of which each client has one: a single set, or one for each address family of
+// applications. The routes of the first set have targets.
+func (c *cohortState) routes() [][]route {
 	if len(c.Origins) == 0 {
-		return []route{{source: c.prepared.source, firstAddress: c.prepared.FirstAddress, targets: c.Targets}}
+		return [][]route{{{
+			source: c.prepared.source, firstAddress: c.prepared.FirstAddress, targets: c.Targets, family: c.prepared.Target.Addr(),
+		}}}
 	}
-	routes := make([]route, len(c.Origins))
-	for i := range c.Origins {
-		origin := &c.Origins[i]
-		// firstClient is the lowest client number that Population.start assigns to this route. It is subtracted below,
-		// so that this client gets the origin's first address.
+	var first, other []Origin
+	for _, o := range c.Origins {
+		if c.App != nil && o.family().Is6() != c.prepared.Target.Addr().Is6() {
+			other = append(other, o)
+		} else {
+			first = append(first, o)
+		}
+	}
+	if len(other) == 0 {
+		return [][]route{c.spread(first)}
+	}
+	return [][]route{c.spread(first), c.spread(other)}
+}
+
+// spread returns one route for each origin. Each gets a consecutive range of clients, which take its targets in turn.
+func (c *cohortState) spread(origins []Origin) []route {
+	routes := make([]route, len(origins))
+	for i := range origins {
+		origin := &origins[i]
+		// firstClient is the lowest client number that routeOf assigns to this route. It is subtracted below, so that
+		// this client gets the origin's first address.
 		firstClient := (i*c.Count + len(routes) - 1) / len(routes)
-		routes[i] = route{source: origin.Source, firstAddress: origin.FirstAddress - firstClient, targets: origin.Targets}
+		routes[i] = route{
+			source: origin.Source, firstAddress: origin.FirstAddress - firstClient, targets: origin.Targets, family: origin.family(),
+		}
 		if len(origin.Addresses) > 0 {
 			routes[i].source = listedSource{origin.Source, origin.Addresses}
 		}
@@ -99,19 +120,27 @@ func (c *cohortState) routes() []route {
 	return routes
 }
 
-// firstTarget returns the address of the cohort's first target. It returns an error if the cohort, or any of its
-// origins, has no targets.
+// routeOf returns the route of a client in one set of [cohortState.routes].
+func (c *cohortState) routeOf(client int, set []route) *route { return &set[client*len(set)/c.Count] }
+
+// firstTarget returns the address of the cohort's first target. It returns an error if the cohort has no targets, or if
+// one of its origins has none and is not the second family of applications.
 func (c *Cohort) firstTarget() (netip.AddrPort, error) {
-	if i := slices.IndexFunc(c.Origins, func(o Origin) bool { return len(o.Targets) == 0 }); i >= 0 {
+	targets := c.Targets
+	if i := slices.IndexFunc(c.Origins, func(o Origin) bool { return len(o.Targets) > 0 }); i >= 0 {
+		targets = c.Origins[i].Targets
+	}
+	lacksTargets := func(o Origin) bool {
+		isSecondFamily := c.App != nil && len(targets) > 0 && o.family().Is6() != targets[0].Address.Addr().Is6()
+		return len(o.Targets) == 0 && !isSecondFamily
+	}
+	if i := slices.IndexFunc(c.Origins, lacksTargets); i >= 0 {
 		return netip.AddrPort{}, fmt.Errorf("origin %d has no targets", i)
 	}
-	if len(c.Origins) > 0 {
-		return c.Origins[0].Targets[0].Address, nil
-	}
-	if len(c.Targets) == 0 {
+	if len(targets) == 0 {
 		return netip.AddrPort{}, errors.New("no targets: set Group.Target, Cohort.Targets or Cohort.Origins")
 	}
-	return c.Targets[0].Address, nil
+	return targets[0].Address, nil
 }
 
 // followsLeaders reports whether the clients can resolve a broker's advertised address, which they need to follow a

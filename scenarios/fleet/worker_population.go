@@ -91,8 +91,10 @@ func (p *WorkerPopulation) Connect(cohorts ...Cohort) error {
 			w.exchange.Unlock()
 		}
 		p.nextWorker = (p.nextWorker + c.Count) % workerCount
-		for _, t := range c.Origins[0].Targets {
-			p.names[t.Name] = true
+		for _, o := range c.Origins {
+			for _, t := range o.Targets {
+				p.names[t.Name] = true
+			}
 		}
 		for _, h := range c.Hosts {
 			p.names[h.Name] = true

@@ -25,14 +25,15 @@ func usableByCauses() map[string][]string {
 		"sync": {"OnceValue"},
 		"time": {"Time", "Duration", "Millisecond", "Second", "Minute", "Hour"},
 
-		scenariofile + "denial":  all,
-		scenariofile + "peaks":   all,
-		scenariofile + "realapp": {"UsesConsumerProtocol"},
+		scenariofile + "denial":    all,
+		scenariofile + "dualstack": {"Gap", "GroupOf"},
+		scenariofile + "peaks":     all,
+		scenariofile + "realapp":   {"UsesConsumerProtocol"},
 		scenariofile + "verdict": {
 			"Cause*", "CheckResult", "Failed", "Failure", "Finding", "FullLimit", "Group*", "HeavyLoss", "Unmet",
 		},
 		scenariofile + "plan": {
-			"*Config", "AppMetrics", "Applied", "AsWritten", "Covers", "Detour", "Is*", "Never", "Node",
+			"*Config", "AppMetrics", "Applied", "AsWritten", "Covers", "Detour", "DrawsFamily", "Is*", "Never", "Node",
 			"Obstacle", "Permissions", "Plan", "Quota", "Reconnect", "RunnerListener", "State", "Step", "Subscribes", "Unbound",
 		},
 
@@ -47,7 +48,7 @@ func usableByCauses() map[string][]string {
 		module + "/netlab":                      {"Cut", "LinkStatus"},
 		module + "/internal/kafka/serverconfig": {"IPv4OnlyOption", "Prefix"},
 		module + "/internal/observe/kafkalimits": {
-			"*CreationRate", "IsHostName", "Max*", "NumberIn", "ParseOverrides", "PerIPOverrides",
+			"*CreationRate", "IsHostName", "Max*", "NumberIn", "PerIPOverrides",
 		},
 		module + "/netlab/topology": {
 			"Action*", "Broker", "Check", "Clients", "ConfigChange", "DefaultEntity", "Endpoint", "Engine", "Exec",

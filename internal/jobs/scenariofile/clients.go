@@ -31,13 +31,14 @@ func (cg *clientGroups) origins(c *topology.Clients) ([]fleet.Origin, error) {
 			return nil, err
 		}
 		if !slices.ContainsFunc(subnet.Prefixes, o.From.Overlaps) {
-			return nil, fmt.Errorf("%s needs IPv6, which this machine does not have", o.From)
+			return nil, fmt.Errorf("%s needs IPv6, which this machine does not have: to test only IPv4, give the group "+
+				"an IPv4 range under from", o.From)
 		}
 		ns, err := subnet.Netns()
 		if err != nil {
 			return nil, err
 		}
-		own := cg.plan.Source(c, o.From)
+		own := cg.plan.Source(c, &o)
 		origin := fleet.Origin{
 			Source: source{subnet, o.From}, From: &fleet.SourceSpec{Namespace: ns.Path(), Prefix: o.From},
 			Addresses: own.Listed, FirstAddress: own.First,

@@ -45,6 +45,7 @@ func propertyValues() map[string][]string {
 		"topic.metadata.refresh.interval.ms": {"-1", "1000"},
 		"delivery.timeout.ms":                {"3500", "600000"},
 		"max.block.ms":                       {"5000", "600000"},
+		fleet.PreferIPv6Property:             {"true", "false"},
 		"message.timeout.ms":                 {"0", "3000"},
 	}
 }

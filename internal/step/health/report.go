@@ -2,6 +2,8 @@ package health
 
 import (
 	"time"
+
+	"github.com/brokerlab/brokerlab/internal/base/cidr"
 )
 
 // Words in the errors of brokerlab's clients that say that an address was not reached. A model reports its errors as
@@ -62,6 +64,9 @@ type Details struct {
 	// OldestLogin is the earliest time at which a client began its latest attempt or re-authentication, whether that
 	// succeeded or not. Of an application, only the connections that have not ended count.
 	OldestLogin time.Time
+	// Dialled has the address families of the connection attempts in the period, and Connected those of the connections
+	// that are open at its end.
+	Dialled, Connected cidr.Families
 	// Oldest is the operation that has been waiting longest, among the applications that do not work.
 	Oldest Operation
 	// Problem is the latest error or warning since the request of Oldest last succeeded.
@@ -115,6 +120,7 @@ func (d *Details) Extend(later *Details) {
 	d.Postponed = later.Postponed
 	d.OldestAttempt = later.OldestAttempt
 	d.OldestLogin = later.OldestLogin
+	d.Connected = later.Connected
 	d.Oldest = later.Oldest
 	d.Problem = later.Problem
 	d.addEvents(later)
@@ -132,6 +138,7 @@ func (d *Details) Add(other *Details) {
 	d.Unused += other.Unused
 	d.Failing += other.Failing
 	d.Postponed += other.Postponed
+	d.Connected.AddAll(other.Connected)
 	d.NoteAttempt(other.OldestAttempt)
 	d.NoteLogin(other.OldestLogin)
 	if other.Oldest.Wait > d.Oldest.Wait {
@@ -174,6 +181,7 @@ func earlier(a, b time.Time) time.Time {
 
 func (d *Details) addEvents(other *Details) {
 	d.NoteResponse(other.LastAnswered)
+	d.Dialled.AddAll(other.Dialled)
 	d.Rejected += other.Rejected
 	d.OtherErrors += other.OtherErrors
 	d.Lost += other.Lost

@@ -15,7 +15,6 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
-	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // This file names the connection_creation_rate of an address. The kernel has no rate per address, so a group's attempts
@@ -73,7 +72,8 @@ func (e *Evidence) addressRateFinding(l addressLoad, harmed verdict.Groups) verd
 	}
 	since, origin := quotaOrigin(e.addressRateSince(l.address), l.quota)
 	f := newFinding(verdict.CauseRate, l.quota.Name, harmed, since, fmt.Sprintf("%s %s the quota of %s: %s=%s",
-		harmed.Who(), verb, l.quota.Entity(), l.quota.Name, strconv.FormatFloat(l.rate, 'f', -1, 64)), evidence, origin)
+		harmed.Who(), verb, l.quota.Entity(), l.quota.Name, strconv.FormatFloat(l.rate, 'f', -1, 64)), evidence, origin,
+		e.missingExceptionSentence(harmed, harmed[0].Spec.Broker, l.quota.Name))
 	f.IsCertain = isExceeded
 	f.IsWeak = !isExceeded
 	f.IsLastResort = !isExceeded
@@ -86,17 +86,6 @@ func (e *Evidence) nameAddress(address netip.Addr) string {
 		return fmt.Sprintf("%s (node %s)", address, node)
 	}
 	return address.String()
-}
-
-// addressQuota returns the connection rate that applies to an address.
-func addressQuota(quotas map[plan.Quota]float64, address netip.Addr) (_ plan.Quota, rate float64, isSet bool) {
-	for _, ip := range []string{address.String(), topology.DefaultEntity} {
-		quota := plan.Quota{IP: ip, Name: kafkalimits.IPCreationRate}
-		if rate, isSet = quotas[quota]; isSet {
-			return quota, rate, true
-		}
-	}
-	return plan.Quota{}, 0, false
 }
 
 // addressUser is a group with clients at an address.
@@ -118,14 +107,14 @@ func (e *Evidence) highestLoads() map[*verdict.Group]addressLoad {
 	for _, b := range e.brokerLimits() {
 		window = max(window, b.window())
 	}
-	quotas := e.State.Quotas()
+	quotaOf := e.State.AddressQuotas()
 	highest := map[*verdict.Group]addressLoad{}
 	var previous []addressUser
 	load := addressLoad{window: cmp.Or(window, peaks.Window(nil))} // the default, if no broker could be read
 	for _, address := range slices.SortedFunc(maps.Keys(users), netip.Addr.Compare) {
 		var isSet bool
 		previousQuota := load.quota
-		if load.quota, load.rate, isSet = addressQuota(quotas, address); !isSet {
+		if load.quota, load.rate, isSet = quotaOf(address); !isSet {
 			continue
 		}
 		load.address = address
@@ -146,7 +135,7 @@ func (e *Evidence) highestLoads() map[*verdict.Group]addressLoad {
 // new process starts from 0.
 func (e *Evidence) countedFrom(address netip.Addr) time.Time {
 	hasRate := func(s *plan.State) bool {
-		_, _, isSet := addressQuota(s.Quotas(), address)
+		_, _, isSet := s.AddressQuotas()(address)
 		return isSet
 	}
 	first := e.Plan.Latest(e.Step, func(s *plan.Step) bool {

@@ -62,7 +62,7 @@ type unbound struct {
 }
 
 func (e *Evidence) unboundOf(g *verdict.Group) (unbound, bool) {
-	u, isUnbound := e.State.Unbound(g.Spec)
+	u, isUnbound := e.State.Unbound(g.Spec, g.UsedFamilyOf)
 	return unbound{u, g.Spec.Listener.Name}, isUnbound && g.Refused() && !g.History.Served
 }
 
@@ -82,8 +82,16 @@ func (e *Evidence) unboundFinding(u unbound, harmed verdict.Groups) verdict.Find
 	what := fmt.Sprintf("%s could not connect: the clients dial %s, and listener %s of %s binds only %s",
 		harmed.Who(), u.To.Address, u.listener, u.To.Node, bound)
 	f := newFinding(verdict.CauseAddress, by, harmed, nil, what, place)
-	f.IsCertain = slices.ContainsFunc(harmed, (*verdict.Group).FoundNoListener) // a library may only be slow to use another target
+	f.IsWeak = !slices.ContainsFunc(harmed, func(g *verdict.Group) bool { return !e.canFallBack(g, u.To.Node) })
+	// A library may only be slow to use another target.
+	f.IsCertain = !f.IsWeak && slices.ContainsFunc(harmed, (*verdict.Group).FoundNoListener)
 	return f
+}
+
+// canFallBack reports whether a group's library draws again after a failed attempt, and a broker serves one family.
+func (e *Evidence) canFallBack(g *verdict.Group, broker string) bool {
+	served := e.State.ServedFamilies(broker, g.Spec)
+	return plan.DrawsFamily(g.Spec) && (served.IPv4 || served.IPv6)
 }
 
 // failedDetour is an advertised address that does not lead to its broker.

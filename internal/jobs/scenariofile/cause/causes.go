@@ -51,6 +51,7 @@ func causes() []func(*Evidence) []verdict.Finding {
 		faultyBalancers,
 		changedMembers,
 		remainingAllows,
+		bypassedAddressLimits,
 		limitsWithRoom,
 		validCredentials,
 		countedCloses,

@@ -79,7 +79,7 @@ func (e *Evidence) describeCloses(reason string) string {
 
 // hasOverride reports whether a broker has a limit of its own for one of a group's addresses.
 func (e *Evidence) hasOverride(broker string, g *verdict.Group) bool {
-	overridden := slices.Collect(maps.Keys(e.overridesOf(e.State, broker)))
+	overridden := slices.Collect(maps.Keys(e.Plan.Overrides(e.State, broker)))
 	if len(overridden) == 0 {
 		return false
 	}

@@ -33,7 +33,7 @@ func deniedRequests(e *Evidence) []verdict.Finding {
 	}
 	for _, g := range groups.Where(reportsDenial) {
 		if !slices.ContainsFunc(requests, func(q denial.Request) bool { return q.Group == g.Spec.Name }) {
-			requests = append(requests, e.unloggedRequests(g.Spec)...)
+			requests = append(requests, e.unloggedRequests(g)...)
 		}
 	}
 	var found []verdict.Finding
@@ -70,7 +70,7 @@ func remainingAllows(e *Evidence) []verdict.Finding {
 	})
 	var requests []denial.Request
 	for _, g := range groups {
-		requests = append(requests, e.unloggedRequests(g.Spec)...)
+		requests = append(requests, e.unloggedRequests(g)...)
 	}
 	var found []verdict.Finding
 	denials := denial.ExplainAllowed(e.Plan, e.Step, requests)
@@ -81,6 +81,7 @@ func remainingAllows(e *Evidence) []verdict.Finding {
 		f := newFinding(verdict.CauseAllow, d.Permission, allowed, d.Step, append([]string{what}, d.Details...)...)
 		f.IsWeak = true // it is no harm, and so not worth a line unless it is the cause
 		f.IsLasting = true
+		f.IsOfOneFamily = d.IsOfOneFamily
 		found = append(found, f)
 	}
 	return found
@@ -113,9 +114,10 @@ func reportsDenial(g *verdict.Group) bool {
 	return g.Counts[fleet.CountDenied] > 0 || g.Lacking() > 0 && authorizationError.MatchString(g.Reported())
 }
 
-// unloggedRequests returns what a group needs from each of its addresses. Brokers do not log every denial: an
-// idempotent producer that may write to no topic fails at InitProducerId.
-func (e *Evidence) unloggedRequests(c *topology.Clients) []denial.Request {
+// unloggedRequests returns what a group needs from each of its addresses in use. Brokers do not log every denial:
+// an idempotent producer that may write to no topic fails at InitProducerId.
+func (e *Evidence) unloggedRequests(g *verdict.Group) []denial.Request {
+	c := g.Spec
 	name := e.Plan.Principal(e.State, c)
 	mayBeBehindNode := slices.ContainsFunc(c.To, func(to topology.Endpoint) bool { return e.Plan.IsExec(to.Node) })
 	if name == "" || mayBeBehindNode {
@@ -123,7 +125,9 @@ func (e *Evidence) unloggedRequests(c *topology.Clients) []denial.Request {
 	}
 	var requests []denial.Request
 	for address := range e.Plan.Addresses(c) {
-		requests = append(requests, requestsFor(c, c.Broker, name, address)...)
+		if g.UsedFamilyOf(address) {
+			requests = append(requests, requestsFor(c, c.Broker, name, address)...)
+		}
 	}
 	return requests
 }

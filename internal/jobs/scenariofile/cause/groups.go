@@ -32,15 +32,20 @@ func (e *Evidence) hasSuffered(g *verdict.Group) bool {
 func wasRefusedByBroker(g *verdict.Group) bool { return g.Refused() && !g.FoundNoListener() }
 
 // addressesOf returns how many of a group's clients a broker sees at each address. Behind an exec node, that is the
-// node's.
+// node's. It leaves out a family that they have not used.
 func (e *Evidence) addressesOf(g *verdict.Group) map[netip.Addr]int {
 	if proxy := e.Plan.ProxyOf(g.Spec); proxy != "" {
 		return map[netip.Addr]int{e.State.Node(proxy).Static.Addr(g.Spec.From.Addr().Is6()): g.Spec.Count}
 	}
 	clients := map[netip.Addr]int{}
-	origins := g.Spec.Origins()
-	for i := range g.Spec.Count {
-		clients[e.Plan.Source(g.Spec, origins[i%len(origins)].From).Addr(i/len(origins))]++
+	for _, o := range g.Spec.Origins() {
+		if !g.UsedFamilyOf(o.From.Addr()) {
+			continue
+		}
+		source := e.Plan.Source(g.Spec, &o)
+		for i := range o.Count {
+			clients[source.Addr(i)]++
+		}
 	}
 	return clients
 }
@@ -52,13 +57,13 @@ func comesFrom(g *verdict.Group, addr netip.Addr) bool {
 	return slices.ContainsFunc(g.Spec.Origins(), func(o topology.Origin) bool { return o.From.Contains(addr) })
 }
 
-// onlyFrom reports whether all of the group's addresses are among these.
+// onlyFrom reports whether all of the group's addresses are among these, in the families that it has used.
 func onlyFrom(g *verdict.Group, addresses []netip.Addr) bool {
-	other := func(a netip.Addr) bool { return !slices.Contains(addresses, a) }
-	return !slices.ContainsFunc(g.Spec.Addresses, other) &&
-		!slices.ContainsFunc(g.Spec.Origins(), func(o topology.Origin) bool {
-			return !o.From.IsSingleIP() || other(o.From.Addr())
-		})
+	isOther := func(a netip.Addr) bool { return !slices.Contains(addresses, a) }
+	return !slices.ContainsFunc(g.Spec.Origins(), func(o topology.Origin) bool {
+		hasOther := !o.From.IsSingleIP() || isOther(o.From.Addr()) || slices.ContainsFunc(o.Addresses, isOther)
+		return hasOther && g.UsedFamilyOf(o.From.Addr())
+	})
 }
 
 // onlyLostOldConnections reports whether a group that was served has not tried to connect in this step.

@@ -103,7 +103,11 @@ func (e *Evidence) limitFinding(same []reachedLimit) verdict.Finding {
 		what = describeHarm(l, harmed) + ": " + what
 	}
 	place := placeSentence(e.State.Node(l.broker).Place(l.key))
-	f := newFinding(l.kind, l.key, harmed, l.since, what, demand, e.holderSentence(l, users, harmed), l.origin, place)
+	exception := ""
+	if l.key == kafkalimits.MaxPerIP {
+		exception = e.missingExceptionSentence(harmed, l.broker, kafkalimits.PerIPOverrides)
+	}
+	f := newFinding(l.kind, l.key, harmed, l.since, what, demand, e.holderSentence(l, users, harmed), l.origin, place, exception)
 	for i := range same {
 		f.Brokers = append(f.Brokers, same[i].broker)
 	}

@@ -54,10 +54,10 @@ func keySentence(at topology.Position) string {
 // overrides of the limit's address into account.
 func (e *Evidence) originOfLimit(l *reachedLimit) (*plan.Step, string) {
 	value := e.State.Node(l.broker).Config(l.key)
-	overrides := e.overridesOf(e.State, l.broker)
+	overrides := e.Plan.Overrides(e.State, l.broker)
 	users := e.Groups.Where(l.counts)
 	hadException := func(s *plan.State) bool {
-		for address := range e.overridesOf(s, l.broker) {
+		for address := range e.Plan.Overrides(s, l.broker) {
 			_, remains := overrides[address]
 			isOfUsers := slices.ContainsFunc(users, func(g *verdict.Group) bool { return comesFrom(g, address) })
 			isLimited := address == l.address || !l.address.IsValid() && isOfUsers
@@ -69,7 +69,7 @@ func (e *Evidence) originOfLimit(l *reachedLimit) (*plan.Step, string) {
 	}
 	since := e.Plan.Since(e.Step, func(s *plan.State) bool {
 		if l.key == kafkalimits.PerIPOverrides { // the entries of other addresses do not matter
-			limit, isSet := e.overridesOf(s, l.broker)[l.address]
+			limit, isSet := e.Plan.Overrides(s, l.broker)[l.address]
 			return isSet && limit == overrides[l.address]
 		}
 		return s.Node(l.broker).Config(l.key) == value && !hadException(s)
@@ -90,28 +90,13 @@ func (e *Evidence) originOfLimit(l *reachedLimit) (*plan.Step, string) {
 func (e *Evidence) wasLower(s *plan.State, l *reachedLimit) bool {
 	key := l.key
 	if key == kafkalimits.PerIPOverrides {
-		if earlier, isSet := e.overridesOf(s, l.broker)[l.address]; isSet {
+		if earlier, isSet := e.Plan.Overrides(s, l.broker)[l.address]; isSet {
 			return int(earlier) < l.slots()
 		}
 		key = kafkalimits.MaxPerIP
 	}
 	earlier, err := strconv.Atoi(s.Node(l.broker).Config(key))
 	return err == nil && earlier < l.slots()
-}
-
-// overridesOf returns a broker's limits for single addresses. The only host names in a lab are those of its nodes.
-func (e *Evidence) overridesOf(s *plan.State, broker string) map[netip.Addr]float64 {
-	limits := map[netip.Addr]float64{}
-	for _, override := range kafkalimits.ParseOverrides(s.Node(broker).Config(kafkalimits.PerIPOverrides)) {
-		if address := override.Addr(); address.IsValid() {
-			limits[address] = override.Value
-		} else if n := e.Plan.Lab.NodeNamed(override.Host); n != nil {
-			for _, own := range n.Addresses {
-				limits[own] = override.Value
-			}
-		}
-	}
-	return limits
 }
 
 // quotaSince returns the step since which a group has had a quota.
@@ -124,9 +109,9 @@ func (e *Evidence) quotaSince(g *verdict.Group, quota plan.Quota, rate float64) 
 
 // addressRateSince returns the step since which a connection rate has applied to an address.
 func (e *Evidence) addressRateSince(address netip.Addr) *plan.Step {
-	quota, rate, _ := addressQuota(e.State.Quotas(), address)
+	quota, rate, _ := e.State.AddressQuotas()(address)
 	return e.Plan.Since(e.Step, func(s *plan.State) bool {
-		earlierQuota, earlierRate, isSet := addressQuota(s.Quotas(), address)
+		earlierQuota, earlierRate, isSet := s.AddressQuotas()(address)
 		return isSet && earlierQuota == quota && earlierRate == rate
 	})
 }

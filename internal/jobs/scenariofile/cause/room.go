@@ -92,7 +92,7 @@ func (e *Evidence) appliesTo(p *peaks.Peak, g *verdict.Group) bool {
 	case kafkalimits.PerIPOverrides:
 		return !p.Addr().IsValid() || e.addressesOf(g)[p.Addr()] > 0
 	case kafkalimits.MaxPerIP:
-		return !onlyFrom(g, slices.Collect(maps.Keys(e.overridesOf(e.State, p.Broker))))
+		return !onlyFrom(g, slices.Collect(maps.Keys(e.Plan.Overrides(e.State, p.Broker))))
 	}
 	return strings.HasPrefix(p.Limit, serverconfig.Prefix(g.Spec.Listener.Name))
 }

@@ -70,13 +70,16 @@ func (h *history) onlyRevoked(requests []Request) []Request {
 
 func (h *history) describeAllowed(why reason, requests []Request) Denial {
 	first := requests[0]
-	d := newDenial(why, requests)
+	d := h.newDenial(why, requests)
 	d.What = fmt.Sprintf("is allowed %s on %s %s: ", why.Operation, strings.ToLower(why.Type.String()), why.Name)
-	switch rule := h.decide(h.last.Number, first).Rule; {
+	switch rule, gap := h.decide(h.last.Number, first).Rule, h.familyGap(first, acl.Deny); {
 	case h.setupAfter(h.last.Number, first.Broker).Config.Authorizer == "":
 		d.What += first.Broker + " has no authorizer"
 	case rule == acl.SuperUser:
 		d.What += "it is in super.users"
+	case gap != "":
+		d.What += gap
+		d.IsOfOneFamily = true
 	case rule == acl.DefaultAllow:
 		d.What += "the resource has no ACL, and allow.everyone.if.no.acl.found is true"
 	default:

@@ -8,10 +8,13 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/base/cidr"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/dualstack"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 )
 
@@ -32,6 +35,8 @@ type Denial struct {
 	Step       *plan.Step // since which they are denied; nil if no step has changed that
 	// IsUnknownPrincipal is set if no ACL names the principal, and no step has removed the one that allowed it.
 	IsUnknownPrincipal bool
+	// IsOfOneFamily is set for allowed requests if a DENY covers only the other address family of their group.
+	IsOfOneFamily bool
 
 	Caller  string   // the principal and its addresses
 	What    string   // the rest of the sentence that begins with Caller
@@ -101,6 +106,7 @@ type setupKey struct {
 type setup struct {
 	*aclsource.Setup
 	*aclexplain.Explainer
+	authorizer func() *acl.Authorizer
 }
 
 // setupAfter returns a broker's ACLs and settings after a number of steps, or nil if they cannot be read.
@@ -114,7 +120,7 @@ func (h *history) setupAfter(steps int, broker string) *setup {
 	if _, known := h.setups[key]; !known {
 		h.setups[key] = nil
 		if access, err := h.plan.Access(state, broker); err == nil {
-			h.setups[key] = &setup{access, aclexplain.New(access)}
+			h.setups[key] = &setup{access, aclexplain.New(access), sync.OnceValue(func() *acl.Authorizer { return access.Policy().Authorizer() })}
 		}
 	}
 	return h.setups[key]
@@ -163,7 +169,7 @@ func (h *history) wasAllowedBefore(s *plan.Step, r Request) bool {
 }
 
 // newDenial returns a [Denial] without its sentences.
-func newDenial(why reason, requests []Request) Denial {
+func (h *history) newDenial(why reason, requests []Request) Denial {
 	d := Denial{Principal: why.Principal, Step: why.step}
 	d.Permission = fmt.Sprintf("%s %s:%s", why.Operation, why.Type, why.Name)
 	var addresses []netip.Addr
@@ -175,15 +181,20 @@ func newDenial(why reason, requests []Request) Denial {
 	}
 	slices.SortFunc(addresses, netip.Addr.Compare)
 	addresses = slices.Compact(addresses)
-	d.Caller = fmt.Sprintf("%s from %s", why.Principal, addresses[0])
+	first, last := addresses[0], addresses[len(addresses)-1]
+	family := ""
+	if c := h.plan.Group(requests[0].Group); c != nil && c.Families().Both() && first.Is6() == last.Is6() {
+		family = cidr.FamilyName(first) + " "
+	}
+	d.Caller = fmt.Sprintf("%s from %s", why.Principal, first)
 	if len(addresses) > 1 {
-		d.Caller = fmt.Sprintf("%s from %d addresses, such as %s", why.Principal, len(addresses), addresses[0])
+		d.Caller = fmt.Sprintf("%s from %d %saddresses, such as %s", why.Principal, len(addresses), family, first)
 	}
 	return d
 }
 
 func (h *history) describe(why reason, requests []Request) Denial {
-	d := newDenial(why, requests)
+	d := h.newDenial(why, requests)
 	d.What = fmt.Sprintf("was denied %s on %s %s: ", why.Operation, strings.ToLower(why.Type.String()), why.Name)
 	first := slices.MinFunc(requests, func(a, b Request) int { return a.Client.Compare(b.Client) })
 	switch {
@@ -193,6 +204,11 @@ func (h *history) describe(why reason, requests []Request) Denial {
 		d.What += "the ACL " + quoted(why.deciding) + " denies it"
 		d.Details = []string{h.originOfACL(why, first)}
 	default:
+		if gap := h.familyGap(first, acl.Allow); gap != "" {
+			d.What += gap
+			d.Details = []string{h.lossOfAllow(why.step, first)}
+			break
+		}
 		d.What += "no ACL allows it"
 		d.Details = []string{h.lossOfAllow(why.step, first), h.nearMiss(first)}
 		namesPrincipal := func(e aclsource.Entry) bool { return e.Principal == why.Principal }
@@ -200,6 +216,22 @@ func (h *history) describe(why reason, requests []Request) Denial {
 		d.IsUnknownPrincipal = !lostACL && !slices.ContainsFunc(h.setupAfter(h.last.Number, first.Broker).Entries, namesPrincipal)
 	}
 	return d
+}
+
+// familyGap names the ALLOW or DENY that covers only the other address family of a request's group, or returns "".
+func (h *history) familyGap(r Request, permission acl.Permission) string {
+	if r.Group == "" {
+		return ""
+	}
+	g := dualstack.GroupOf(h.plan, h.plan.Group(r.Group))
+	if g == nil {
+		return ""
+	}
+	gap, found := g.ACLGap(h.setupAfter(h.last.Number, r.Broker).authorizer().Reason, r.Principal, []acl.Query{r.Query})
+	if !found || gap.Restricts != (permission == acl.Deny) || gap.Missing.Addr().Is6() != r.Client.Is6() {
+		return ""
+	}
+	return gap.String()
 }
 
 func quoted(b acl.Binding) string { return "'" + aclsource.Text(b) + "'" }

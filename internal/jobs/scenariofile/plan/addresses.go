@@ -21,26 +21,33 @@ type Unbound struct {
 	Variable string
 }
 
-// Unbound returns the first of a group's targets at which its broker does not listen.
-func (s *State) Unbound(c *topology.Clients) (_ Unbound, found bool) {
+// Unbound returns the first of a group's targets at which its broker does not listen, among the addresses that it has dialled.
+func (s *State) Unbound(c *topology.Clients, hasDialled func(netip.Addr) bool) (_ Unbound, found bool) {
 	for _, origin := range c.Origins() {
 		for _, to := range origin.To {
 			n := s.Node(to.Node).Static
-			i := slices.IndexFunc(n.Listeners, func(l topology.Listener) bool { return l.Name == c.Listener.Name })
-			if i < 0 {
-				continue
-			}
-			to.Address = netip.AddrPortFrom(n.Addr(to.Address.Addr().Is6()), n.Listeners[i].Port)
-			u := Unbound{To: to, Host: n.Listeners[i].Host}
-			if !listensAt(n, to.Address, false) {
-				return u, true
-			}
-			if u.Variable = ipv4OnlyVariable(n); !listensAt(n, to.Address, u.Variable != "") {
+			address := n.Addr(to.Address.Addr().Is6())
+			if u, isUnbound := unboundAt(n, c.Listener.Name, address); isUnbound && hasDialled(address) {
 				return u, true
 			}
 		}
 	}
 	return Unbound{}, false
+}
+
+// unboundAt reports whether a node has a listener, and does not listen on its port at one of its addresses.
+func unboundAt(n *topology.Node, listener string, address netip.Addr) (_ Unbound, found bool) {
+	i := slices.IndexFunc(n.Listeners, func(l topology.Listener) bool { return l.Name == listener })
+	if i < 0 {
+		return Unbound{}, false
+	}
+	to := netip.AddrPortFrom(address, n.Listeners[i].Port)
+	u := Unbound{To: topology.Endpoint{Node: n.Name, Address: to}, Host: n.Listeners[i].Host}
+	if !listensAt(n, to, false) {
+		return u, true
+	}
+	u.Variable = ipv4OnlyVariable(n)
+	return u, !listensAt(n, to, u.Variable != "")
 }
 
 // ipv4OnlyVariable returns the variable by which a Kafka node's JVM opens no IPv6 socket, or "".
@@ -62,7 +69,8 @@ func (p *Plan) checkIPv4OnlyFiles() error {
 			file := labconfig.FileOf(p.File.NodeNamed(to.Node))
 			return to.Address.Addr().Is6() && file != nil && file.IsIPv4Only()
 		}
-		if slices.ContainsFunc(c.Origins(), func(o topology.Origin) bool { return slices.ContainsFunc(o.To, reachesOverIPv6) }) {
+		hasSuchTarget := func(o topology.Origin) bool { return slices.ContainsFunc(o.To, reachesOverIPv6) }
+		if dialledFamilies(c).IPv6 && slices.ContainsFunc(c.Origins(), hasSuchTarget) {
 			problems = append(problems, fmt.Errorf("%s: group %s uses IPv6, which its broker would not serve, because its config-file has %s: "+
 				"remove that option, or give the group an IPv4 range under from", c.At, c.Name, serverconfig.IPv4OnlyOption))
 		}
@@ -108,8 +116,9 @@ func (p *Plan) Detours(s *State, c *topology.Clients) []Detour {
 		n := s.Node(name).inEffect()
 		host, port := advertisedAt(n, c.Listener.Name)
 		address, _ := netip.ParseAddr(host) // not valid for a name
+		allHaveFamily := c.Families().Has(address) && (c.App != nil || !c.Families().Both())
 		isAt := func(n *topology.Node) bool {
-			hasAddress := slices.Contains(n.Addresses, address) && address.Is6() == c.From.Addr().Is6()
+			hasAddress := slices.Contains(n.Addresses, address) && allHaveFamily
 			return hasAddress || strings.EqualFold(host, n.Name)
 		}
 		serves := func(l topology.Listener) bool { return int(l.Port) == port && l.Protocol == c.Listener.Protocol }

@@ -169,22 +169,20 @@ func (p *Plan) addresses(c *topology.Clients, matters func(netip.Prefix) bool) i
 			listed = append(listed, p.File.NodeNamed(to.Node).Addresses...)
 		}
 	}
-	if direct {
-		listed = append(listed, c.Addresses[:min(c.Count, len(c.Addresses))]...)
-	}
 	return func(yield func(netip.Addr) bool) {
 		stops := func(address netip.Addr) bool { return !yield(address) }
-		if slices.ContainsFunc(listed, stops) || !direct || len(c.Addresses) > 0 {
+		if slices.ContainsFunc(listed, stops) || !direct {
 			return
 		}
-		origins := c.Origins()
-		firstClient := func(origin int) int { return DivideUp(origin*c.Count, len(origins)) }
-		for k, o := range origins {
-			if !matters(o.From) {
+		for _, o := range c.Origins() {
+			count := o.Count
+			if len(o.Addresses) > 0 {
+				count = len(o.Addresses)
+			} else if !matters(o.From) {
 				continue
 			}
-			source := p.Source(c, o.From)
-			for i := range firstClient(k+1) - firstClient(k) {
+			source := p.Source(c, &o)
+			for i := range count {
 				if stops(source.Addr(i)) {
 					return
 				}

@@ -28,11 +28,11 @@ func (s Source) Addr(i int) netip.Addr {
 }
 
 // Source returns the addresses of a group in one of its ranges. Groups share none while the range has room.
-func (p *Plan) Source(c *topology.Clients, from netip.Prefix) Source {
-	if len(c.Addresses) > 0 {
-		return Source{Prefix: from, Listed: c.Addresses}
+func (p *Plan) Source(c *topology.Clients, o *topology.Origin) Source {
+	if len(o.Addresses) > 0 {
+		return Source{Prefix: o.From, Listed: o.Addresses}
 	}
-	return p.sources()[groupRange{c.Name, from}]
+	return p.sources()[groupRange{c.Name, o.From}]
 }
 
 // groupRange is one of the ranges that a group comes from.
@@ -53,9 +53,8 @@ func (p *Plan) assignSources() map[groupRange]Source {
 			}
 			continue
 		}
-		origins := c.Origins()
-		for _, o := range origins {
-			counts[groupRange{c.Name, o.From}] = DivideUp(c.Count, len(origins))
+		for _, o := range c.Origins() {
+			counts[groupRange{c.Name, o.From}] = o.Count
 		}
 	}
 	narrowerFirst := func(a, b groupRange) int {

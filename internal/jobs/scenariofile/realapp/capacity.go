@@ -2,9 +2,11 @@ package realapp
 
 import (
 	"fmt"
+	"slices"
 	"sort" //nolint:depguard // slices cannot search a range of numbers
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
+	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // Resources are what applications need, or what a machine has left.
@@ -29,11 +31,14 @@ func (s *Spec) needs(count int) Resources {
 	if s.App.Java() {
 		process, one = Resources{160 * mib, 20, 64}, Resources{2*mib + brokers*mib/8, 2, 3 + brokers}
 	}
-	processes := min(len(s.Origins()), count)
+	haveSameSubnet := func(a, b topology.Origin) bool { return a.Subnet == b.Subnet }
+	subnets := max(len(slices.CompactFunc(s.Origins(), haveSameSubnet)), 1)
+	processes := min(subnets, count)
+	inOneProcess := (count + subnets - 1) / subnets
 	return Resources{
 		Memory:      processes*process.Memory + count*(one.Memory+2*s.RecordSize),
 		Threads:     processes*process.Threads + count*one.Threads,
-		Descriptors: process.Descriptors + firstOf(1, count, len(s.Origins()))*one.Descriptors,
+		Descriptors: process.Descriptors + inOneProcess*one.Descriptors,
 	}
 }
 

@@ -48,6 +48,10 @@ func reserved(key, value string) string {
 		return "use the group's keys user and password"
 	case "broker.address.family":
 		return "the group's key from chooses the address family"
+	case fleet.PreferIPv6Property:
+		if !slices.Contains([]string{"true", "false"}, strings.ToLower(strings.TrimSpace(value))) {
+			return "it takes only true or false"
+		}
 	case "key.serializer", "value.serializer", "key.deserializer", "value.deserializer":
 		return "the records are plain bytes"
 	case "transactional.id":
@@ -85,6 +89,9 @@ func (s *Spec) config() map[string]string {
 		config["group.id"], config["auto.offset.reset"], config["enable.auto.commit"] = s.App.GroupID, "earliest", "false"
 	}
 	maps.Copy(config, s.App.Properties)
+	if s.App.Java() {
+		delete(config, fleet.PreferIPv6Property) // it is the JVM's
+	}
 	if id := config[instanceID]; s.App.Subscribe && id != "" && s.Count > 1 && !strings.Contains(id, "{i}") {
 		config[instanceID] = id + "-{i}" // members with the same one would fence each other
 	}

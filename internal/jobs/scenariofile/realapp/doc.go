@@ -1,5 +1,5 @@
 // Package realapp runs the applications of a client group with the real library: Kafka's Java client in App.java, or librdkafka in
-// app.py. A group has one process for each subnet and address family that it comes from, and one thread for each application.
+// app.py. A group has one process for each subnet that it comes from, and one thread for each application.
 //
 // [Check] tries the library and the properties before a lab exists. [Launch] starts the processes in the lab, and they then wait.
 // [Group.Start] starts the applications. The programs only report events; package health derives the metrics from them. Source

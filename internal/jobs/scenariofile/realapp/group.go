@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"os"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/brokerlab/brokerlab/bpf/source"
+	"github.com/brokerlab/brokerlab/internal/base/cidr"
 	"github.com/brokerlab/brokerlab/internal/step/health"
 	"github.com/brokerlab/brokerlab/netlab"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -50,17 +50,18 @@ type application struct {
 	started atomic.Bool
 }
 
-// part holds the applications that come from one subnet and address family, and their process.
+// part holds the applications that come from one subnet, and their process.
 type part struct {
 	*process
-	group    *Group
-	first    int // the index of its first application in the group
-	servers  []string
-	apps     []application
-	kernel   *source.Clients // set before the process starts
-	attempts int             // the attempts that have already been added to a tally
-	pid      atomic.Int64    // 0 until the process has started
-	cpu      health.CPUWatch
+	group   *Group
+	first   int // the index of its first application in the group
+	servers []string
+	apps    []application
+	kernel  *source.Clients // set before the process starts
+	pid     atomic.Int64    // 0 until the process has started
+	cpu     health.CPUWatch
+
+	ipv4Attempts, ipv6Attempts int // that have already been added to a tally
 }
 
 // now reads CLOCK_MONOTONIC, which the programs share with this process.
@@ -98,29 +99,22 @@ func Launch(ctx context.Context, lab *netlab.Lab, s *Spec, model *fleet.Cohort) 
 	if err != nil {
 		return nil, err
 	}
-	g, origins := newGroup(s), model.Origins
+	g := newGroup(s)
 	g.dir = dir
-	for i, o := range s.Origins() {
-		first := firstOf(i, s.Count, len(origins))
-		addresses := make([]netip.Addr, firstOf(i+1, s.Count, len(origins))-first)
-		listed := origins[i].Addresses
-		for k := range addresses {
-			if addresses[k] = fleet.Nth(o.From, origins[i].FirstAddress+k); len(listed) > 0 {
-				addresses[k] = listed[k%len(listed)]
-			}
-		}
-		if len(addresses) == 0 {
-			continue
-		}
-		p := g.newPart(first, len(addresses), o.To)
+	for _, subnet := range subnetsOf(s.Clients, model.Origins) {
+		p := g.newPart(subnet.first, len(subnet.addresses), s.To)
 		p.process, err = s.startProcess(ctx, config, p, func(ctx context.Context, c netlab.Command) error {
-			c.Args, c.Family = args, addresses[0]
+			c.Args = args
+			c.Env = []string{"RESOLV_MULTI=on"} // or glibc may return only a name's first line of /etc/hosts
+			if !s.Families().Both() {
+				c.Family = s.From.Addr()
+			}
 			c.Started = func(process *os.Process) { p.pid.Store(int64(process.Pid)) }
 			c.Cgroup = func(dir string) (failed error) {
-				p.kernel, failed = source.Attach(dir, addresses)
+				p.kernel, failed = source.Attach(dir, subnet.addresses)
 				return failed
 			}
-			return lab.Exec(ctx, o.Subnet, c)
+			return lab.Exec(ctx, subnet.name, c)
 		})
 		if err != nil {
 			return nil, errors.Join(err, g.Stop())
@@ -130,8 +124,41 @@ func Launch(ctx context.Context, lab *netlab.Lab, s *Spec, model *fleet.Cohort) 
 	return g, nil
 }
 
-// firstOf returns the first application of an origin. Origins get consecutive applications, as in a fleet.
-func firstOf(origin, count, origins int) int { return (origin*count + origins - 1) / origins }
+// subnetApps are the applications of a group in one subnet.
+type subnetApps struct {
+	name      string
+	first     int // the index of the first one in the group
+	addresses []source.Addresses
+}
+
+// subnetsOf returns the subnets in which a group has applications. modelled has the addresses of each of its origins.
+func subnetsOf(c *topology.Clients, modelled []fleet.Origin) []subnetApps {
+	addresses := make([]source.Addresses, c.Count)
+	names := make([]string, c.Count)
+	for i, o := range c.Origins() {
+		for k := range o.Count {
+			address := fleet.Nth(o.From, modelled[i].FirstAddress+k)
+			if listed := modelled[i].Addresses; len(listed) > 0 {
+				address = listed[k%len(listed)]
+			}
+			if own := &addresses[o.First+k]; address.Is6() {
+				own.IPv6 = address
+			} else {
+				own.IPv4 = address
+			}
+			names[o.First+k] = o.Subnet
+		}
+	}
+	var subnets []subnetApps
+	for i, name := range names {
+		if i == 0 || name != names[i-1] {
+			subnets = append(subnets, subnetApps{name: name, first: i})
+		}
+		last := &subnets[len(subnets)-1]
+		last.addresses = append(last.addresses, addresses[i])
+	}
+	return subnets
+}
 
 func (g *Group) newPart(first, count int, to []topology.Endpoint) *part {
 	p := &part{group: g, first: first, apps: make([]application, count)}
@@ -245,11 +272,13 @@ func (g *Group) Take() (*fleet.Tally, error) {
 		t.Health.Starved = max(t.Health.Starved, p.cpu.Take(now(), int(p.pid.Load())))
 		for i, count := range counts {
 			a := &p.apps[i]
-			t.Open += count.Open
+			open := count.IPv4.Open + count.IPv6.Open
+			t.Open += open
+			t.Health.Connected.AddAll(cidr.Families{IPv4: count.IPv4.Open > 0, IPv6: count.IPv6.Open > 0})
 			switch {
 			case !a.started.Load():
 				t.NotDue++
-			case count.Open > 0 || a.Works(now()):
+			case open > 0 || a.Works(now()):
 				t.Connected++
 			default:
 				t.Waiting++
@@ -260,17 +289,22 @@ func (g *Group) Take() (*fleet.Tally, error) {
 }
 
 // count returns the kernel's count for each application, and adds the new attempts to t.
-func (p *part) count(t *fleet.Tally) ([]source.Count, error) {
+func (p *part) count(t *fleet.Tally) ([]source.Counts, error) {
 	counts, err := p.kernel.Counts()
-	attempts := 0
+	if err != nil {
+		return nil, err
+	}
+	var ipv4, ipv6 int
 	for _, c := range counts {
-		attempts += c.Attempts
+		ipv4 += c.IPv4.Attempts
+		ipv6 += c.IPv6.Attempts
 	}
-	if attempts > p.attempts {
-		t.Counts[fleet.CountAttempts] += attempts - p.attempts
-		p.attempts = attempts
+	if added := ipv4 + ipv6 - p.ipv4Attempts - p.ipv6Attempts; added > 0 {
+		t.Counts[fleet.CountAttempts] += added
 	}
-	return counts, err
+	t.Health.Dialled.AddAll(cidr.Families{IPv4: ipv4 > p.ipv4Attempts, IPv6: ipv6 > p.ipv6Attempts})
+	p.ipv4Attempts, p.ipv6Attempts = ipv4, ipv6
+	return counts, nil
 }
 
 // check returns an error if the process has ended.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/kafka/pushjar"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
 var (
@@ -78,8 +79,10 @@ func (s *Spec) command(ctx context.Context, dir string) ([]string, error) {
 	}
 	err = errors.Join(write("App.java", javaProgram), write("push.jar", string(pushjar.Jar())),
 		write("log4j.properties", log4j), write("log4j2.properties", log4j2))
+	prefersIPv6 := cmp.Or(strings.TrimSpace(s.App.Properties[fleet.PreferIPv6Property]), "false")
 	return []string{
-		java, "-XX:+UseSerialGC", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError", "-Xms32m", "-XX:MaxRAMPercentage=75",
+		java, "-D" + fleet.PreferIPv6Property + "=" + prefersIPv6,
+		"-XX:+UseSerialGC", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError", "-Xms32m", "-XX:MaxRAMPercentage=75",
 		"-Dlog4j2.configurationFile=" + filepath.Join(dir, "log4j2.properties"), "-Dlog4j2.disableJmx=true",
 		"-cp", strings.Join(append(jars, dir, filepath.Join(dir, "push.jar")), ":"), filepath.Join(dir, "App.java"),
 	}, err

@@ -35,6 +35,9 @@ func TestAModelAcceptsTheValuesThatItsLibraryAccepts(t *testing.T) {
 	t.Setenv(kafkahome.PythonVariable, python)
 	for _, name := range []string{"java-producer", "java-consumer", "librdkafka-producer", "librdkafka-consumer"} {
 		for _, key := range (&fleet.App{Name: name}).PropertyNames() {
+			if key == fleet.PreferIPv6Property {
+				continue // it is not the library's, and a JVM accepts any value
+			}
 			t.Run(name+" "+key, func(t *testing.T) {
 				p := startLibrary(t, name)
 				for _, value := range edgeValues(p.spec.App.Java()) {

@@ -189,6 +189,7 @@ func (l *Ledger) Pass(results []CheckResult) {
 	l.judgeAnswers(passed)
 	l.judgeService(passed)
 	l.noteExclusions(passed)
+	l.noteFamilies()
 	for _, g := range l.Groups() {
 		l.history(g.Spec.Name).endStep(g, l.step.Number)
 	}

@@ -175,6 +175,7 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 		o = condition.Exactly(float64(t.Open), measured.metricSources(m))
 	case m.Is(condition.Working):
 		o = condition.Between(float64(t.Working), float64(t.Working+t.Undecided), measured.metricSources(m))
+		o = measured.withBadDraws(o)
 	default:
 		o = measured.withIdleProducers(gauge(t, m, until), m)
 	}

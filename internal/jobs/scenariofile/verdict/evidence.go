@@ -57,7 +57,7 @@ func (q *evaluation) gaps() []condition.Gap {
 	ofEachGroup := []func(*evaluation, *Group) *condition.Gap{
 		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled,
 		quotaIsUntried, modelMayNotKeepUp, aLeaderIsUntried, recordsStillWait, aDelayMayBeUnseen, isHiddenByOthers, libraryMayHaveMoreErrors,
-		membersLackHeartbeats, responsesPredateTheChange, aBrokerIsUntried,
+		membersLackHeartbeats, responsesPredateTheChange, aBrokerIsUntried, drawsMayDelayWork,
 	}
 	ofAllGroups := []func(*evaluation) *condition.Gap{
 		neverConnected, applicationsAreUndecided, clientsAreNotDue, shareHasClientsNotDue, gotNoResponse, allGaveUp,

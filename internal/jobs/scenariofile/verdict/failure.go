@@ -35,6 +35,8 @@ type Finding struct {
 	IsLasting bool
 	// IsLastResort is set for a weak finding that any other one replaces.
 	IsLastResort bool
+	// IsOfOneFamily is set for an ALLOW if a DENY covers only the other address family of the same group.
+	IsOfOneFamily bool
 }
 
 // rank orders weak findings. Those with the highest rank are the cause.
@@ -169,10 +171,10 @@ func (f *Failure) explains(finding *Finding, u Unmet) bool {
 }
 
 // lackDenials reports whether an ALLOW can be why a condition on the groups failed. If it has counted some denials, the
-// allowed clients may be bystanders.
+// allowed clients may be bystanders, unless the same ones are denied in their other address family.
 func (all Groups) lackDenials(allow *Finding, c *topology.Check) bool {
 	hasCounted := CountsErrors(c) && all.sum(false).Counts[fleet.CountDenied] > 0
-	return !hasCounted && slices.ContainsFunc(all, allow.isAbout)
+	return (!hasCounted || allow.IsOfOneFamily) && slices.ContainsFunc(all, allow.isAbout)
 }
 
 // explainsNodeMetric reports whether a finding can be why a condition on a node or a subnet did not pass. Clients that

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/dualstack"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/step/health"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -45,6 +46,9 @@ type Ledger struct {
 	attemptLog map[string][]Attempts
 	// bursts has, by group, the result of [plan.Plan.ConnectionBurst] in the current step.
 	bursts map[string]float64
+	// drawMayDecide has, by model, the result of [plan.Plan.DrawMayDecide] in the current step.
+	drawMayDecide map[string]bool
+	families      *dualstack.Coverage
 	// lastChange is when this or an earlier step last changed the lab, and hasChanged whether this step has done so.
 	lastChange time.Time
 	hasChanged bool
@@ -66,6 +70,7 @@ func NewLedger(p *plan.Plan) *Ledger {
 	return &Ledger{
 		plan: p, untried: map[string][]*untriedChange{}, checked: map[string]bool{}, attemptLog: map[string][]Attempts{},
 		answers: map[string]answers{}, harms: map[string]*harmLog{}, histories: map[string]*History{}, started: map[string]int{},
+		families: dualstack.NewCoverage(p),
 	}
 }
 
@@ -98,9 +103,11 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 	}
 	l.noteNewConnections()
 	l.bursts = map[string]float64{}
+	l.drawMayDecide = map[string]bool{}
 	for i := range l.plan.File.Scenario.Clients {
 		if c := &l.plan.File.Scenario.Clients[i]; c.App != nil {
 			l.bursts[c.Name] = min(l.plan.ConnectionBurst(s.Before, c), l.plan.ConnectionBurst(s.After, c))
+			l.drawMayDecide[c.Name] = !c.App.Real && (l.plan.DrawMayDecide(s.Before, c) || l.plan.DrawMayDecide(s.After, c))
 		}
 	}
 	l.Tallies = l.dropsSinceLastStep()
@@ -183,6 +190,8 @@ func (l *Ledger) Groups() Groups {
 			lastChange:  l.lastChange,
 			hasNewQuota: l.awaitsQuotaWindow(name),
 			exceedsRate: float64(l.attempts) > l.bursts[name],
+
+			drawMayDecide: l.drawMayDecide[name],
 
 			readAt:   l.readAt,
 			isTimed:  l.timed,

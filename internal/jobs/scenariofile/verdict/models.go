@@ -36,6 +36,8 @@ func (g *Group) unmodelled(m *condition.Metric) string {
 		return g.movedBroker + " has moved, and a model does not cache names as its library does"
 	case runsModels && isHeldBack && m.Is(condition.Delay):
 		return "a connection rate may hold the model back, and its library retries at other times"
+	case g.mayHaveDrawnBadly() && m.Is(condition.Delay):
+		return reasonDraw
 	case m.Is(plan.AppMetrics()...):
 		return g.Health.Unmodelled
 	}

@@ -60,7 +60,7 @@ func (l *Ledger) Unchecked() []string {
 		remedy := strings.ReplaceAll(f.remedy, allGroups, "["+strings.Join(groups[f], ", ")+"]")
 		lines = append(lines, fmt.Sprintf("%s: %s; %s", subject, f.problem, remedy))
 	}
-	return append(lines, l.unansweredClients()...)
+	return slices.Concat(l.families.Unchecked(), lines, l.unansweredClients())
 }
 
 // Unstarted describes the clients that no step has covered, because they never started. Call it after the last step.
