@@ -20,12 +20,6 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// The addresses of the made-up applications.
-const (
-	ipv4Range = "10.1.0.0/16"
-	ipv6Range = "fd00:1::/64"
-)
-
 // application is the made-up producers and consumers of one listener. Each has its own topic, so that the ACLs for one
 // listener's anonymous clients do not cover another's.
 type application struct {
@@ -35,7 +29,8 @@ type application struct {
 	mechanism string        // "" if the listener has none with passwords
 	user      topology.User // the zero value for anonymous clients
 	principal string
-	from      string // the range of its addresses; "" for any
+	family    family
+	from      string // its subnet, or the range of its addresses; "" for the only subnet
 	to        string // its broker; "" for all
 }
 
@@ -43,16 +38,19 @@ type application struct {
 type Set struct {
 	applications []*application
 	config       *serverconfig.Config
+	file         *serverconfig.File // from which config was read
 }
 
-// New returns an application for each client listener.
-func New(config *serverconfig.Config) (*Set, error) {
-	s := &Set{config: config}
+// New returns an application for each client listener, and a second one if the listener names IPv6 and serves IPv4 too.
+// They are for a gate whose only subnet is [Set.Subnet].
+func New(config *serverconfig.Config, file *serverconfig.File) (*Set, error) {
+	s := &Set{config: config, file: file}
 	for _, l := range clientListeners(config) {
 		if err := s.add(l, nil); err != nil {
 			return nil, err
 		}
 	}
+	s.pinFamilies(nil)
 	return s, nil
 }
 
@@ -68,7 +66,7 @@ func (s *Set) Listeners() []string {
 	for _, a := range s.applications {
 		names = append(names, a.listener)
 	}
-	return names
+	return slices.Compact(names)
 }
 
 // compacts reports whether the broker's topics refuse the applications' records, which have no key.
@@ -76,19 +74,19 @@ func (s *Set) compacts() bool {
 	return slices.Contains(kafkaconfig.SplitList(s.config.Properties["log.cleanup.policy"]), "compact")
 }
 
-// add adds the application of a listener. taken are the names of a gate's groups and topics.
+// add adds the applications of a listener. taken are the names of a gate's groups and topics.
 func (s *Set) add(l serverconfig.Listener, taken []string) error {
-	a := &application{name: s.freeName(l.Name, taken), listener: l.Name, protocol: l.Protocol}
-	if sharesPort(s.config, l) {
-		a.from = ipv4Range
-		if strings.Contains(l.Host, ":") {
-			a.from = ipv6Range
+	for i, f := range s.familiesOf(l) {
+		stem := l.Name
+		if i > 0 {
+			stem += "-ipv6"
 		}
+		a := &application{name: s.freeName(stem, taken), listener: l.Name, protocol: l.Protocol, family: f}
+		if err := a.authenticate(s.config, l.Listener); err != nil {
+			return err
+		}
+		s.applications = append(s.applications, a)
 	}
-	if err := a.authenticate(s.config, l.Listener); err != nil {
-		return err
-	}
-	s.applications = append(s.applications, a)
 	return nil
 }
 
@@ -116,11 +114,6 @@ func (a *application) topic() string { return a.name + "-events" }
 
 func (a *application) groups() []string {
 	return []string{a.name + "-producers", a.name + "-consumers"}
-}
-
-// sharesPort reports whether a listener has the port of another, which Kafka allows for one IPv4 and one IPv6 address.
-func sharesPort(config *serverconfig.Config, l serverconfig.Listener) bool {
-	return slices.ContainsFunc(config.Listeners, func(other serverconfig.Listener) bool { return other.Port == l.Port && other.Name != l.Name })
 }
 
 // authenticate gives the application a user that the listener accepts, and that user's principal.

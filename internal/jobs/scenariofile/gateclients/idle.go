@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -66,7 +65,7 @@ func findIdleOf(lab *topology.Lab, n *topology.Node) Idle {
 		idle.Error = err.Error()
 		return idle
 	}
-	set := &Set{config: config}
+	set := &Set{config: config, file: file}
 	for _, l := range clientListeners(config) {
 		isOpen := slices.ContainsFunc(n.Listeners, func(own topology.Listener) bool { return own.Name == l.Name })
 		if !isOpen || hasClients(lab, n, l.Name) || labconfig.IsWaived(n, l.Name) {
@@ -125,10 +124,10 @@ func namesIn(lab *topology.Lab) []string {
 func (s *Set) fitTo(lab *topology.Lab, n *topology.Node) string {
 	var comments strings.Builder
 	hasOtherFile := func(broker string) bool { return !haveSameFile(n, lab.NodeNamed(broker)) }
+	for _, missing := range s.pinFamilies(lab.Subnets) {
+		fmt.Fprintf(&comments, "# Add %q to the cidr of a subnet, as in cidr: %s\n", missing, s.Subnet())
+	}
 	for _, a := range s.applications {
-		if a.from != "" && !hasRange(lab, a.from) {
-			fmt.Fprintf(&comments, "# Add %q to the cidr of a subnet, as in cidr: %s\n", a.from, s.Subnet())
-		}
 		if len(lab.Subnets) > 1 {
 			a.from = cmp.Or(a.from, lab.Subnets[0].Name)
 		}
@@ -142,12 +141,6 @@ func (s *Set) fitTo(lab *topology.Lab, n *topology.Node) string {
 		}
 	}
 	return comments.String()
-}
-
-func hasRange(lab *topology.Lab, cidr string) bool {
-	return slices.ContainsFunc(lab.Subnets, func(s topology.Subnet) bool {
-		return slices.Contains(s.Prefixes, netip.MustParsePrefix(cidr)) // it is one of this package's constants
-	})
 }
 
 // Lines describes what is not checked.

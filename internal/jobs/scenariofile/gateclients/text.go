@@ -12,14 +12,6 @@ import (
 // printer writes one line of a scenario.
 type printer func(format string, args ...any)
 
-// Subnet returns the cidr of a subnet that has the applications' addresses.
-func (s *Set) Subnet() string {
-	if slices.ContainsFunc(s.applications, func(a *application) bool { return a.from == ipv6Range }) {
-		return fmt.Sprintf("[%s, %q]", ipv4Range, ipv6Range)
-	}
-	return ipv4Range
-}
-
 // Text returns the sections of a scenario for the applications, which end in a step that connects them. It leaves out
 // the users that the scenario has already.
 func (s *Set) Text(stepName string, existing []topology.User) string {

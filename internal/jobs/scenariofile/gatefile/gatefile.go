@@ -57,7 +57,7 @@ func New(source Source) (*Gate, error) {
 	var errSet, errPath, errClients error
 	d.config, errSet = configset.Parse(source.Overrides)
 	d.configFile, errPath = source.reference()
-	d.clients, errClients = gateclients.New(config)
+	d.clients, errClients = gateclients.New(config, &serverconfig.File{}) // until the draft has loaded the file
 	err = errors.Join(errSet, errPath, errClients)
 	if err != nil {
 		return nil, err
@@ -69,6 +69,9 @@ func New(source Source) (*Gate, error) {
 	node := &netlab.Localize(lab).Nodes[0]
 	d.stores = labconfig.FileStores(node, node.Listeners...)
 	d.record = labconfig.Record(node)
+	if d.clients, err = gateclients.New(config, labconfig.FileOf(node)); err != nil {
+		return nil, err
+	}
 	if lab, err = d.load(); err != nil {
 		return nil, err
 	}
