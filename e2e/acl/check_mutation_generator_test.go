@@ -86,9 +86,10 @@ func (p hostPolicy) allows(r topicRequest) bool {
 	return isAllowed || p.allowEveryone && !hasACL
 }
 
-// edges returns the first and last address of each host or range, and the addresses next to them.
+// edges returns the first and last address of each host or range, and the addresses next to them. One address of each
+// family is far from them all, and stands for the host *.
 func (p hostPolicy) edges() []netip.Addr {
-	var edges []netip.Addr
+	edges := []netip.Addr{netip.MustParseAddr("192.0.2.77"), netip.MustParseAddr("2001:db8:77::1")}
 	for _, a := range p.acls {
 		if a.hosts.IsValid() {
 			first, last := a.hosts.Addr(), fillHostBits(a.hosts, func() bool { return true })
@@ -220,6 +221,8 @@ func drawMutation(seed uint64) hostMutation {
 			a.hosts = netip.PrefixFrom(a.hosts.Addr(), a.hosts.Bits()-harness.Pick(r, 1, 1, 2, 3, 8, 129)).Masked()
 		case m.kind == "narrow" && a.hosts.IsValid():
 			a.hosts = drawInside(r, a.hosts, a.hosts.Bits()+min(hostBits, harness.Pick(r, 1, 1, 2, 128)))
+		case m.kind == "narrow":
+			a.hosts = netip.MustParsePrefix(harness.Pick(r, "0.0.0.0/0", "::/0"))
 		}
 		var differs bool
 		if m.changed, differs = m.before.differenceAtAnEdge(m.after); differs {

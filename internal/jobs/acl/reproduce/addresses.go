@@ -34,6 +34,7 @@ type addressPlan struct {
 	brokerAddresses []netip.Addr
 	notes           []string
 
+	served    []netip.Prefix              // the whole address families in which the host * is tested; at least one
 	examples  map[netip.Prefix]netip.Addr // for each CIDR range, an address of it that is in no narrower range
 	oneSubnet bool                        // there are more than maxOwnSubnets ranges, so all networks share one subnet
 }
@@ -43,15 +44,15 @@ type addressPlan struct {
 const maxOwnSubnets = 100
 
 // planAddresses divides the IPv4 and IPv6 addresses into classes by the ACL hosts' ranges, and plans a network for each
-// range. [addressPlan.complete] adds the rest, once the requests are known.
-func planAddresses(hosts []string) *addressPlan {
+// range. [addressPlan.complete] adds the rest, once the requests are known. served is from [servedFamilies].
+func planAddresses(hosts []string, served []netip.Prefix) *addressPlan {
 	var ranges []netip.Prefix
 	for _, host := range hosts {
 		if p, _ := hostRange(host); p.IsValid() {
 			ranges = append(ranges, p)
 		}
 	}
-	plan := &addressPlan{examples: map[netip.Prefix]netip.Addr{}, oneSubnet: len(ranges) > maxOwnSubnets}
+	plan := &addressPlan{served: served, examples: map[netip.Prefix]netip.Addr{}, oneSubnet: len(ranges) > maxOwnSubnets}
 	for _, family := range families() {
 		root := &rangeTree{prefix: family}
 		root.build(ranges)
@@ -60,7 +61,7 @@ func planAddresses(hosts []string) *addressPlan {
 	for _, c := range plan.classes {
 		plan.examples[c.narrowestRange] = c.example
 	}
-	if a, ok := plan.examples[netip.MustParsePrefix("0.0.0.0/0")]; ok {
+	if a, ok := plan.examples[served[0]]; ok {
 		plan.examples[netip.Prefix{}] = a // the zero prefix stands for the host *
 	}
 	return plan
@@ -102,15 +103,16 @@ func (plan *addressPlan) addressInside(p netip.Prefix) netip.Addr {
 	return netip.Addr{}
 }
 
-// subnets returns the client networks as subnets of the lab. Consecutive networks with the same name share a subnet.
+// subnets returns the client networks as subnets of the lab. Networks with the same name share a subnet.
 func (plan *addressPlan) subnets() []topology.Subnet {
 	var subnets []topology.Subnet
 	for _, p := range plan.networks {
-		if len(subnets) == 0 || subnets[len(subnets)-1].Name != p.name {
+		i := slices.IndexFunc(subnets, func(s topology.Subnet) bool { return s.Name == p.name })
+		if i < 0 {
+			i = len(subnets)
 			subnets = append(subnets, topology.Subnet{Name: p.name})
 		}
-		last := &subnets[len(subnets)-1]
-		last.Prefixes = append(last.Prefixes, p.prefix)
+		subnets[i].Prefixes = append(subnets[i].Prefixes, p.prefix)
 	}
 	return subnets
 }
@@ -254,8 +256,8 @@ func (plan *addressPlan) complete(rows []Row) {
 	}
 }
 
-// addElsewhereNetwork adds the network "elsewhere" or "elsewhere6" around an address that is in no ACL's range. The
-// network is a /24 or /64, or smaller if that would overlap another range.
+// addElsewhereNetwork adds a network around an address that is in no ACL's range, to the dual-stack subnet
+// "elsewhere". The network is a /24 or /64, or smaller if that would overlap another range.
 func (plan *addressPlan) addElsewhereNetwork(root *rangeTree, a netip.Addr) {
 	taken := slices.Concat(plan.prefixes(), reservedRanges(a.Is6()), treePrefixes(root.children))
 	p := netip.PrefixFrom(a, a.BitLen())
@@ -266,11 +268,7 @@ func (plan *addressPlan) addElsewhereNetwork(root *rangeTree, a netip.Addr) {
 		}
 		p = wider
 	}
-	name := "elsewhere"
-	if a.Is6() {
-		name = "elsewhere6"
-	}
-	plan.networks = append(plan.networks, clientNetwork{name, p})
+	plan.networks = append(plan.networks, clientNetwork{"elsewhere", p})
 }
 
 // addCoveringNetworks adds networks that cover the client addresses within p. It halves p recursively, until each part

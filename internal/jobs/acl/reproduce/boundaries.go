@@ -166,12 +166,13 @@ func (s boundarySearch) addBeside(ranges []netip.Prefix, d direction) (foundAny 
 	return foundAny
 }
 
-// addAnywhere adds one request from any address. It prefers the address that the plan has outside all ranges.
+// addAnywhere adds one request from any address of each family that the broker serves. It prefers the addresses that
+// the plan has outside all ranges.
 func (s boundarySearch) addAnywhere() {
-	for _, family := range families() {
+	for _, family := range s.addresses.served {
 		for _, d := range []direction{upward, downward} {
 			if _, found := s.addNearest(s.addresses.addressInside(family), family, d); found {
-				return
+				break
 			}
 		}
 	}

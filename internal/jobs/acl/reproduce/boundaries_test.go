@@ -40,7 +40,7 @@ func TestTheNearestAddressWithTheOtherDecisionIsTestedOnEachSide(t *testing.T) {
 		"adjacent DENY ACLs": {
 			[]acl.Binding{from("*"), deny(from("10.1.0.0/24")), deny(from("10.1.1.0/24"))},
 			true,
-			[]string{"10.0.255.255", "10.1.2.0", "203.0.113.1"},
+			[]string{"10.0.255.255", "10.1.2.0", "203.0.113.1", "2001:db8:ffff::1"},
 		},
 		"a DENY far from an ALLOW": {
 			[]acl.Binding{deny(allowRead("User:*", "10.5.0.1", "*")), from("10.1.0.0/30"), from("10.9.0.0/30")},
@@ -79,7 +79,7 @@ func TestTheAddressesBesideAllRangesShareOneSubnet(t *testing.T) {
 	for i := range maxOwnSubnets {
 		acls = append(acls, allowRead("User:ann", fmt.Sprintf("10.%d.0.0/24", i), "a"))
 	}
-	const elsewhereAndNearby = 3
+	const elsewhereAndNearby = 2
 	if setup, _ := planAndOpen(t, productionProperties, acls...); len(setup.Subnets) != maxOwnSubnets+elsewhereAndNearby {
 		t.Errorf("subnets = %d, want %d", len(setup.Subnets), maxOwnSubnets+elsewhereAndNearby)
 	}

@@ -56,6 +56,10 @@ func (t *labTarget) newClient(r *Row) (*probeClient, error) {
 // clientOptions returns the options of a client that connects from the given address, with the login's listener and
 // credentials.
 func (t *labTarget) clientOptions(l login, from netip.Addr) ([]kgo.Opt, error) {
+	if skipped := t.lab.Skipped(); from.Is6() && len(skipped) > 0 {
+		return nil, fmt.Errorf("the lab has no IPv6, because %s: check the file in a lab with IPv6, or delete its "+
+			"expectations for IPv6 addresses if no client uses IPv6", skipped[0].Why)
+	}
 	subnet := findSubnet(t.lab, from)
 	if subnet == nil {
 		return nil, fmt.Errorf("no subnet of the lab has %s", from)

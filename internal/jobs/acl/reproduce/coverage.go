@@ -159,7 +159,7 @@ func (b *Book) Coverage(results []Result) Coverage {
 			continue
 		}
 		if finder == nil {
-			finder = newRequestFinder(b.policy, b.clientListeners())
+			finder = newRequestFinder(b.policy, b.clientListeners(), families())
 		}
 		_, gap := finder.findRequest(binding)
 		if gap == nil {

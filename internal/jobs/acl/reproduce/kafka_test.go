@@ -92,7 +92,7 @@ func differential(t *testing.T, seed uint64, version string) {
 	results := must(book.check(t.Context(), k, nil))(t)
 	requireAllPassed(t, "Kafka with the original properties", results)
 
-	counts, identities := map[string]int{}, newRequestFinder(book.policy, book.clientListeners())
+	counts, identities := map[string]int{}, newRequestFinder(book.policy, book.clientListeners(), families())
 	for _, l := range g.listeners {
 		for _, c := range k.clientsFor(l) {
 			if got := k.compareExplain(in, version, l, c, counts); identities.identityGaps[got] != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -62,6 +63,29 @@ func (s *Setup) assumeListeners(config *serverconfig.Config) {
 	})
 	s.addNote("listeners is not set, as for a managed cluster. Assumed: %s. Give the cluster's own settings with lab init --properties or --set",
 		strings.Join(assumed, "; "))
+}
+
+// servedFamilies returns the whole address families from which clients may reach the source's broker. Only a listener's
+// IP address or a JVM option rules one out, because a name or a placeholder may stand for an address of either.
+func servedFamilies(config *serverconfig.Config) []netip.Prefix {
+	widest := *config
+	widest.Listeners = slices.Clone(config.Listeners)
+	servesIPv4 := false
+	for i := range widest.Listeners {
+		l := &widest.Listeners[i]
+		if _, err := netip.ParseAddr(l.Host); err != nil {
+			l.Host = "0.0.0.0" // both families
+		}
+		ipv4, _ := serverconfig.Families(l.Host, false)
+		servesIPv4 = servesIPv4 || ipv4
+	}
+	switch {
+	case !serverconfig.ServesIPv6(&widest):
+		return []netip.Prefix{wholeFamily(netip.IPv4Unspecified())}
+	case !servesIPv4:
+		return []netip.Prefix{wholeFamily(netip.IPv6Unspecified())}
+	}
+	return families()
 }
 
 // copyAccessConfig copies the settings that decide access to the setup, with each listener's effective values, and adds

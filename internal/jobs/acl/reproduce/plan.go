@@ -130,7 +130,7 @@ func planWithClients(
 	if err != nil {
 		return nil, err
 	}
-	finder := newRequestFinder(accessPolicy, accessPolicy.listeners)
+	finder := newRequestFinder(accessPolicy, accessPolicy.listeners, servedFamilies(config))
 	planned, gaps := planRequests(finder)
 	rows, senders := planned.rows()
 	if len(rows) == 0 {
@@ -144,6 +144,7 @@ func planWithClients(
 	s.Addresses = finder.addresses.brokerAddresses
 	s.Subnets = finder.addresses.subnets()
 	s.Notes = append(s.Notes, finder.addresses.notes...)
+	s.noteFamilies(finder.addresses.served)
 	s.noteClients(finder)
 	s.noteVersion(accessPolicy, version)
 	return s, nil
@@ -224,6 +225,14 @@ func nodeName(f *requestFinder) string {
 		if _, taken := f.identities["User:CN="+name]; !taken {
 			return name
 		}
+	}
+}
+
+// noteFamilies adds a note if the host * is tested in only one address family.
+func (s *Setup) noteFamilies(served []netip.Prefix) {
+	if len(served) == 1 && slices.ContainsFunc(s.Rules, func(b acl.Binding) bool { return b.Host == acl.AnyHost }) {
+		s.addNote("the broker's listeners serve only %s, so the host * is not tested in the other address family",
+			familyName(served[0].Addr().Is6()))
 	}
 }
 

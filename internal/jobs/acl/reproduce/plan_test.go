@@ -94,7 +94,7 @@ func TestEveryClassOfAddressesHasAnExampleInASubnet(t *testing.T) {
 		{"::/1", "8000::/1"},
 		{"bad/path", "example.com", "10.0.0.1-10.0.0.9", "::ffff:10.0.0.5"},
 	} {
-		plan := planAddresses(hosts)
+		plan := planAddresses(hosts, families())
 		plan.complete(nil)
 		for i, a := range plan.networks {
 			for _, b := range plan.networks[:i] {

@@ -113,8 +113,8 @@ func TestThePageOfACheckOpensWithItsFailuresAndShowsWhatWasNotChecked(t *testing
 	}
 	top, _, _ := strings.Cut(browsertest.Eval[string](b, "document.body.innerText"), "Principal\n")
 	for _, want := range []string{
-		"expected deny, seen allow\nUser:ann READ on Topic:orders from " + ann.From.String(), "x.yaml:45: ALLOW User:ann from 10.1.0.0/16: READ on TOPIC orders",
-		"failed: ", "1 NOT as expected, 1 not checked", "<b>no request</b>", "ACLs not exercised: 1 of 3", "x.yaml:47: ALLOW Group:dev",
+		"expected deny, seen allow\nUser:ann READ on Topic:orders from " + ann.From.String(), "x.yaml:44: ALLOW User:ann from 10.1.0.0/16: READ on TOPIC orders",
+		"failed: ", "1 NOT as expected, 1 not checked", "<b>no request</b>", "ACLs not exercised: 1 of 3", "x.yaml:46: ALLOW Group:dev",
 	} {
 		if !strings.Contains(top, want) {
 			t.Errorf("the page begins with\n%s\nwant %q", top, want)
@@ -124,7 +124,7 @@ func TestThePageOfACheckOpensWithItsFailuresAndShowsWhatWasNotChecked(t *testing
 	otherAddresses := strings.Repeat("\ngreen ✓ allowed: READ (#1)", 2) // the cell has three addresses of the range
 	for filters, want := range map[string]string{
 		`{result: "0", operation: "READ"}`:                                                    "red ✗ expected deny, seen allow: READ (#1)" + otherAddresses,
-		`{principal: "bob", resource: "orders", operation: "READ", result: "2"}`:              "amber ? not checked: READ (#2)",
+		`{principal: "bob", resource: "orders", operation: "READ", result: "2"}`:              "amber ? not checked: READ (#2)\ngreen ✓ allowed: READ (#2)",
 		`{principal: "ann", network: "10.1.2.3", operation: "DELETE", result: "3"}`:           "",
 		`{principal: "ann", network: "10.1.2.3", resource: "orders", operation: "DESCRIBE"}`:  "green ✓ allowed: DESCRIBE (#1)\n" + unchecked,
 		`{principal: "ann", network: "192.0.2.1", resource: "orders", operation: "DESCRIBE"}`: unchecked + "\n" + unchecked,

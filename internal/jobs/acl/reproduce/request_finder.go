@@ -28,8 +28,8 @@ type requestFinder struct {
 	unknownClients []identity
 }
 
-// newRequestFinder returns a finder for clients of the given listeners.
-func newRequestFinder(p *policy, listeners []principal.Listener) *requestFinder {
+// newRequestFinder returns a finder for clients of the given listeners. served is from [servedFamilies].
+func newRequestFinder(p *policy, listeners []principal.Listener, served []netip.Prefix) *requestFinder {
 	f := &requestFinder{
 		policy: p, patterns: patternSet{}, identities: map[string]identity{}, identityGaps: map[string]*Gap{},
 	}
@@ -44,7 +44,7 @@ func newRequestFinder(p *policy, listeners []principal.Listener) *requestFinder 
 		principals[name] = true
 	}
 	delete(principals, acl.Everybody)
-	f.addresses = planAddresses(slices.Sorted(maps.Keys(hosts)))
+	f.addresses = planAddresses(slices.Sorted(maps.Keys(hosts)), served)
 	// The inter-broker listener often admits only brokers, so it is the last choice.
 	withoutInterBroker := slices.Clone(listeners)
 	if i := slices.IndexFunc(listeners, func(l principal.Listener) bool { return l.Name == p.interBroker }); i >= 0 {

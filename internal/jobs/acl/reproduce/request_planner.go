@@ -77,8 +77,12 @@ func planRequests(f *requestFinder) (*requestPlanner, []Gap) {
 			continue
 		}
 		p.addMatchesAndMisses(b, r)
-		if b.Permission == acl.Deny {
-			p.addConflict(b)
+		for _, part := range p.splitByFamily(b) {
+			if b.Permission == acl.Deny {
+				p.addConflict(part)
+			} else if !acl.Matches(part.Host, r.Client) {
+				p.addMatch(part)
+			}
 		}
 	}
 	for _, b := range f.omitted {
@@ -94,6 +98,28 @@ func planRequests(f *requestFinder) (*requestPlanner, []Gap) {
 func (p *requestPlanner) add(r request) {
 	if r.Client.IsValid() && r.Name != "" && p.bypassReason(r.Query) == "" && hasProbe(r.Query) {
 		p.planned[rowKey{r.sender, r.Client, r.Type, r.Name}] |= 1 << r.Operation
+	}
+}
+
+// splitByFamily returns an ACL for the host * as one ACL for each family that the broker serves, and any other ACL as it
+// is. The [boundaryFinder] does not suffice for those families: it skips an ACL that another one makes redundant, and
+// a user may narrow both.
+func (p *requestPlanner) splitByFamily(b acl.Binding) []acl.Binding {
+	if b.Host != acl.AnyHost {
+		return []acl.Binding{b}
+	}
+	var parts []acl.Binding
+	for _, family := range p.addresses.served {
+		b.Host = family.String()
+		parts = append(parts, b)
+	}
+	return parts
+}
+
+// addMatch plans a request that exercises an ACL, if there is one.
+func (p *requestPlanner) addMatch(b acl.Binding) {
+	if r, gap := p.findRequest(b); gap == nil {
+		p.add(r)
 	}
 }
 
