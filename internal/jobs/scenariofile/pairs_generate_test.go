@@ -27,7 +27,7 @@ func pairApps() []string {
 
 // pairConditions are checked for each group in each step. One response can come between the start of a step and its action.
 func pairConditions() [][2]string {
-	return [][2]string{{"working", "1"}, {"errors", "0"}, {"denied", "0"}, {"responses", `">= 2"`}, {"delay.max", `"< 4s"`}}
+	return [][2]string{{"working", "100%"}, {"errors", "0"}, {"denied", "0"}, {"responses", `">= 2"`}, {"delay.max", `"< 4s"`}}
 }
 
 // propertyValues has values for each property of a model: those that people set, and the libraries' special ones.
@@ -56,6 +56,11 @@ type episode struct {
 	name   string
 	before []string // the first connect
 	steps  []string
+	// isOfFamilies is set if it treats IPv4 and IPv6 differently, and so needs a dual-stack subnet.
+	isOfFamilies bool
+	// keepsOneOut is set if the broker does not serve one family, so that draws decide the times of librdkafka.
+	keepsOneOut bool
+	node        string // keys of the broker, which is then the only one
 }
 
 // connectAll waits for no multiple of every. A model's request would otherwise always race with the next action, and its library's never.
@@ -66,7 +71,7 @@ func episodes() []episode {
 		acl := fmt.Sprintf(`[{principal: "User:*", permission: DENY, operation: %s, resource: %q}]`, operation, resource)
 		return episode{name: "deny " + operation + " on " + resource, steps: []string{"acls: {add: " + acl + "}, for: 7s", "acls: {remove: " + acl + "}, for: 9s"}}
 	}
-	return []episode{
+	return append([]episode{
 		{name: "restart", steps: []string{"restart: BROKERS, for: 9s"}},
 		{name: "stop", steps: []string{"stop: BROKER, for: 8s", "start: BROKER, for: 14s"}},
 		{name: "kill", steps: []string{"kill: BROKER, for: 8s", "start: BROKER, for: 14s"}},
@@ -93,8 +98,41 @@ func episodes() []episode {
 		{name: "late password", before: []string{"password: {alice: other}"}, steps: []string{"password: {alice: secret}, for: 14s"}},
 		{name: "wrong password", steps: []string{"use-password: {SCRAM}", "disconnect: GROUPS", connectAll}},
 		{name: "denied from the start", before: deny("ALL", "Topic:*").steps[:1], steps: deny("ALL", "Topic:*").steps[1:]},
-		{name: "move", steps: []string{"restart: BROKER, with: {addresses: [192.0.2.11]}, for: 9s", "disconnect: GROUPS", connectAll}},
+		{name: "move", steps: []string{"restart: BROKER, with: {addresses: [192.0.2.11, 'fd00:9::11']}, for: 9s", "disconnect: GROUPS", connectAll}},
 		{name: "program", steps: []string{"exec: {name: job, in: dc, background: true, cmd: [sleep, '2']}", "await: job, for: 3s"}},
+	}, familyEpisodes()...)
+}
+
+const pairIPv4, pairIPv6 = "10.1.0.0/24", "fd00:1::/64"
+
+// familyEpisodes are the mistakes of a dual-stack network.
+func familyEpisodes() []episode {
+	onTopics := func(permission, host string) string {
+		return fmt.Sprintf(`[{principal: "User:*", permission: %s, host: %q, operation: ALL, resource: "Topic:*"}]`, permission, host)
+	}
+	deny := func(host string) episode {
+		acl := onTopics("DENY", host)
+		steps := []string{"acls: {add: " + acl + "}, for: 7s", "acls: {remove: " + acl + "}, for: 9s"}
+		return episode{name: "deny " + host, steps: steps, isOfFamilies: true}
+	}
+	var overrides []string
+	for i := range 4 * pairsPerLab {
+		overrides = append(overrides, fmt.Sprintf("10.1.0.%d:100", i+1))
+	}
+	return []episode{
+		deny(pairIPv4), deny(pairIPv6),
+		{name: "allow only IPv4", isOfFamilies: true, steps: []string{
+			"acls: {add: " + onTopics("ALLOW", pairIPv4) + "}", "acls: {remove: " + onTopics("ALLOW", "*") + "}, for: 7s",
+			"acls: {add: " + onTopics("ALLOW", "*") + "}, for: 9s",
+		}},
+		{name: "overrides only for IPv4", isOfFamilies: true, keepsOneOut: true, steps: []string{
+			"config: {BROKER: {max.connections.per.ip.overrides: '" + strings.Join(overrides, ",") + "', max.connections.per.ip: 0}}",
+			"restart: BROKER, for: 14s", "config: {BROKER: {max.connections.per.ip: 100}}, for: 14s",
+		}},
+		{
+			name: "listeners only for IPv4", isOfFamilies: true, keepsOneOut: true, steps: []string{"for: 9s", "restart: BROKER, for: 14s"},
+			node: "listeners: 'PLAINTEXT://broker1:9092,SSL://broker1:9093,SASL_PLAINTEXT://broker1:9094,SASL_SSL://broker1:9095'",
+		},
 	}
 }
 
@@ -107,6 +145,7 @@ type pair struct {
 type pairLab struct {
 	seed     uint64
 	kafka    bool
+	prefixes []string // of the subnet
 	brokers  int
 	pairs    []pair
 	episodes []episode
@@ -119,8 +158,15 @@ func generatePairLab(seed uint64) *pairLab {
 	random := rand.New(rand.NewPCG(seed, 0))
 	all := episodes()
 	l := &pairLab{seed: seed, kafka: seed%5 == 0, brokers: oneOf(random, 1, 1, 3), episodes: []episode{all[seed%uint64(len(all))]}}
-	if second := oneOf(random, all...); random.IntN(3) == 0 && second.before == nil && second.name != l.episodes[0].name {
+	if second := oneOf(random, all...); random.IntN(3) == 0 && second.mayFollow(&l.episodes[0]) {
 		l.episodes = append(l.episodes, second)
+	}
+	l.prefixes = oneOf(random, []string{pairIPv4, pairIPv6}, []string{pairIPv6, pairIPv4})
+	if !l.episodes[0].isOfFamilies && random.IntN(2) == 0 {
+		l.prefixes = []string{pairIPv4}
+	}
+	if l.episodes[0].node != "" {
+		l.brokers = 1
 	}
 	listeners := []string{"SSL", "SASL_SSL, mechanism: SCRAM-SHA-256", "SASL_PLAINTEXT, mechanism: SCRAM-SHA-512", "SASL_PLAINTEXT", "PLAINTEXT"}
 	first := random.IntN(len(pairApps()))
@@ -140,6 +186,23 @@ func generatePairLab(seed uint64) *pairLab {
 	return l
 }
 
+func (e *episode) mayFollow(first *episode) bool {
+	return e.before == nil && !e.isOfFamilies && e.name != first.name && first.node == ""
+}
+
+// count returns the applications of each group of a pair. If an ACL decides by librdkafka's draw, one would not do.
+func (l *pairLab) count(p pair) int {
+	if e := &l.episodes[0]; e.isOfFamilies && !e.keepsOneOut && strings.HasPrefix(p.app, "librdkafka") {
+		return 10
+	}
+	return 1
+}
+
+// drawsDecideTimes reports whether a pair's model is expected to leave conditions to its library.
+func (l *pairLab) drawsDecideTimes(p pair) bool {
+	return l.episodes[0].keepsOneOut && strings.HasPrefix(p.app, "librdkafka")
+}
+
 // generateProperties returns up to three properties that the model accepts together.
 func generateProperties(random *rand.Rand, name string) string {
 	app := fleet.App{Name: name, Properties: map[string]string{}}
@@ -156,6 +219,9 @@ func generateProperties(random *rand.Rand, name string) string {
 		}
 		written = append(written, key+": "+app.Properties[key])
 	}
+	if strings.HasPrefix(name, "java") && app.Properties[fleet.PreferIPv6Property] == "" && random.IntN(3) == 0 {
+		written = append(written, fleet.PreferIPv6Property+": true")
+	}
 	return strings.Join(written, ", ")
 }
 
@@ -165,7 +231,7 @@ func (l *pairLab) title() string {
 		names = append(names, e.name)
 	}
 	product := map[bool]string{true: "Kafka", false: "brokerlab"}[l.kafka]
-	return fmt.Sprintf("seed %d: %s, on %d of %s", l.seed, strings.Join(names, ", then "), l.brokers, product)
+	return fmt.Sprintf("seed %d: %s, on %d of %s, from %v", l.seed, strings.Join(names, ", then "), l.brokers, product, l.prefixes)
 }
 
 // file returns the scenario. Pair i is the groups modelI and libraryI.
@@ -175,7 +241,7 @@ func (l *pairLab) file() string {
 		for _, side := range []string{"model", "library"} {
 			name := fmt.Sprint(side, i)
 			groups = append(groups, name)
-			clients = append(clients, fmt.Sprintf("  %s: {count: 1, real: %t, %s}", name, side == "library", p.keys))
+			clients = append(clients, fmt.Sprintf("  %s: {count: %d, real: %t, %s}", name, l.count(p), side == "library", p.keys))
 			if strings.Contains(p.listener, "SCRAM") {
 				scram = append(scram, name+": wrong")
 			}
@@ -209,7 +275,7 @@ func (l *pairLab) file() string {
 		"GROUPS", "["+strings.Join(groups, ", ")+"]", "SCRAM", strings.Join(scram, ", "))
 	nodes := "brokers: 3"
 	if l.brokers == 1 {
-		nodes = "nodes: {broker1: {kind: broker}}"
+		nodes = "nodes: {broker1: {kind: broker, " + l.episodes[0].node + "}}"
 	}
 	return fmt.Sprintf(`name: pairs
 %s
@@ -219,7 +285,7 @@ defaults:
       authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
       listener.name.ssl.ssl.client.auth: required
       quota.window.num: 2
-subnets: {dc: {cidr: 10.1.0.0/24, link: {rtt: 1ms}}}
+subnets: {dc: {cidr: ['%s'], link: {rtt: 1ms}}}
 users: {admin: {}, alice: {password: secret}}
 topics: {t: {partitions: 3}, empty: {partitions: 3}, wide: {partitions: 30}}
 acls: [{principal: "User:*", operation: ALL, resource: "Topic:*"}, {principal: "User:*", operation: ALL, resource: "Group:*"}]
@@ -227,7 +293,7 @@ clients:
 %s
 steps:
 %s
-`, nodes, strings.Join(clients, "\n"), names.Replace(strings.Join(steps, "\n")))
+`, nodes, strings.Join(l.prefixes, "', '"), strings.Join(clients, "\n"), names.Replace(strings.Join(steps, "\n")))
 }
 
 func TestTheGeneratedPairsCoverEveryActionAndProperty(t *testing.T) {

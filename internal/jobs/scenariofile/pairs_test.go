@@ -86,7 +86,7 @@ func runPairs(ctx context.Context, l *pairLab, s *Scenario) map[pairFinding]stri
 				model := checks[fmt.Sprintf("model%d.%s", k, c[0])]
 				library := checks[fmt.Sprintf("library%d.%s", k, c[0])]
 				kinds := relate(model.Outcome, library.Outcome)
-				if planned.Addresses != nil { // no model is measured after a move, so that is no imprecision
+				if planned.Addresses != nil || l.drawsDecideTimes(p) { // no model is measured then, so that is no imprecision
 					kinds = slices.DeleteFunc(kinds, func(kind string) bool { return kind == unmeasured })
 				}
 				for _, kind := range kinds {

@@ -78,6 +78,18 @@ func accessExamples() []example {
 			want: "config connections.max.reauth.ms [a] step 2",
 		},
 		{
+			name: "an override for one address family", find: bypassedAddressLimits,
+			lab: "name: s\nsubnets: {dc: {cidr: [10.1.0.0/24, 'fd00:1::/64']}}\nclients: {a: {count: 2}}\n" +
+				"nodes: {broker1: {kind: broker, config: {max.connections.per.ip.overrides: '10.1.0.1:0'}}}\n",
+			steps: []string{"{connect: a, for: 2s, assert: {connected: 0}}"},
+			observe: func(e *Evidence) {
+				e.Groups[0].Open = 1
+				failed := &verdict.CheckResult{Outcome: outcome.Failed, Value: new(1.0)}
+				e.Unmet = []verdict.Unmet{{Condition: &e.Step.Assert[0], Result: failed}}
+			},
+			want: "room max.connections.per.ip.overrides [a] step 0",
+		},
+		{
 			name: "a listener of the other address family", find: unboundAddresses,
 			lab: ipv4Only + "clients: {a: {count: 2, from: 'fd00:1::/64'}}\n", steps: []string{connectGroup},
 			observe: func(e *Evidence) { e.Groups[0].History.Served = false },
