@@ -21,8 +21,8 @@ func (f Families) Has(a netip.Addr) bool { return f.IPv4 && a.Is4() || f.IPv6 &&
 func (f Families) Both() bool { return f.IPv4 && f.IPv6 }
 
 // FamilyName returns "IPv4" or "IPv6".
-func FamilyName(a netip.Addr) string {
-	if a.Is6() {
+func FamilyName(isIPv6 bool) string {
+	if isIPv6 {
 		return "IPv6"
 	}
 	return "IPv4"

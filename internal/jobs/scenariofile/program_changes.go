@@ -2,12 +2,17 @@ package scenariofile
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/internal/base/wait"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/lab/labclient"
@@ -71,6 +76,7 @@ func (r *run) noteProgramChanges(ctx context.Context) error {
 			return nil
 		}
 		a.settings = now
+		now.unread = r.noteACLs(ctx, name)
 		for _, change := range r.step.planned.AsQuotaSteps(before.quotas, now.quotas) {
 			r.noteProgramChange(change)
 		}
@@ -81,6 +87,23 @@ func (r *run) noteProgramChanges(ctx context.Context) error {
 		r.noteProgramChange(change)
 		return r.adoptConfigs(ctx, change, name)
 	})
+}
+
+// noteACLs gives the ledger a broker's ACLs, if a group has two address families that those may treat differently.
+func (r *run) noteACLs(ctx context.Context, broker string) error {
+	if !slices.ContainsFunc(r.lab.Scenario.Clients, func(c topology.Clients) bool { return c.Families().Both() }) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, settingsTime)
+	defer cancel()
+	acls, err := admin.ACLs(r.admins.to(broker)).Describe(ctx, acl.AnyFilter())
+	switch {
+	case errors.Is(err, kerr.SecurityDisabled):
+		return nil
+	case err == nil:
+		r.ledger.NoteACLs(broker, acls)
+	}
+	return err
 }
 
 // adoptConfigs records a program's change of a broker's configs, and keeps the room that the runner has after a config step.

@@ -242,7 +242,7 @@ func (plan *addressPlan) complete(rows []Row) {
 		if a, ok := pickAddress(&rangeTree{prefix: family}, brokerCandidates, taken); ok {
 			plan.brokerAddresses = append(plan.brokerAddresses, a)
 		} else {
-			plan.notes = append(plan.notes, fmt.Sprintf("the ranges leave no %s address for a broker", familyName(v6)))
+			plan.notes = append(plan.notes, fmt.Sprintf("the ranges leave no %s address for a broker", cidr.FamilyName(v6)))
 		}
 		if plan.oneSubnet {
 			plan.addCoveringNetworks(family, newAddressSet(clients), append(plan.prefixes(), reservedRanges(v6)...))
@@ -282,13 +282,6 @@ func (plan *addressPlan) addCoveringNetworks(p netip.Prefix, clients addressSet,
 		plan.addCoveringNetworks(netip.PrefixFrom(p.Addr(), p.Bits()+1), clients, avoid)
 		plan.addCoveringNetworks(netip.PrefixFrom(cidr.Last(p), p.Bits()+1).Masked(), clients, avoid)
 	}
-}
-
-func familyName(v6 bool) string {
-	if v6 {
-		return "IPv6"
-	}
-	return "IPv4"
 }
 
 // blockBits returns the prefix length of a network that is created around single addresses.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/base/cidr"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/lab/labclient"
 	"github.com/brokerlab/brokerlab/netlab"
@@ -66,7 +67,7 @@ func (t *labTarget) clientOptions(l login, from netip.Addr) ([]kgo.Opt, error) {
 	}
 	brokerAddr := t.broker.Addr(from.Is6())
 	if !brokerAddr.IsValid() {
-		return nil, fmt.Errorf("broker %s has no %s address", t.broker.Name, familyName(from.Is6()))
+		return nil, fmt.Errorf("broker %s has no %s address", t.broker.Name, cidr.FamilyName(from.Is6()))
 	}
 	port, err := t.broker.Port(l.listener.Name)
 	if err != nil {

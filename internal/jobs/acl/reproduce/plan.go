@@ -11,6 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/base/cidr"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclexplain"
 	"github.com/brokerlab/brokerlab/internal/kafka/principal"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
@@ -232,7 +233,7 @@ func nodeName(f *requestFinder) string {
 func (s *Setup) noteFamilies(served []netip.Prefix) {
 	if len(served) == 1 && slices.ContainsFunc(s.Rules, func(b acl.Binding) bool { return b.Host == acl.AnyHost }) {
 		s.addNote("the broker's listeners serve only %s, so the host * is not tested in the other address family",
-			familyName(served[0].Addr().Is6()))
+			cidr.FamilyName(served[0].Addr().Is6()))
 	}
 }
 

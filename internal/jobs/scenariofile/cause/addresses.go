@@ -130,10 +130,13 @@ func (e *Evidence) wasServedDespite(d plan.Detour, g *verdict.Group) bool {
 
 func (e *Evidence) detourFinding(d failedDetour, harmed verdict.Groups) verdict.Finding {
 	const key = "advertised.listeners"
+	why := "where the clients do not reach its listener " + harmed[0].Spec.Listener.Name
+	if d.Lacking != "" {
+		why = "which a client without an " + d.Lacking + " address cannot reach"
+	}
 	f := e.configFinding(e.configOf(d.Broker, harmed[0], key), harmed,
-		fmt.Sprintf("%s could not use an address of %s: %s advertises %s, "+
-			"where the clients do not reach its listener %s",
-			harmed.Who(), key, d.Broker, net.JoinHostPort(d.Host, strconv.Itoa(d.Port)), harmed[0].Spec.Listener.Name))
+		fmt.Sprintf("%s could not use an address of %s: %s advertises %s, %s",
+			harmed.Who(), key, d.Broker, net.JoinHostPort(d.Host, strconv.Itoa(d.Port)), why))
 	f.Kind = verdict.CauseAddress
 	f.IsWeak = d.MayForward || !d.isReported
 	f.IsLasting = !d.MayForward

@@ -30,6 +30,7 @@ func bypassedAddressLimits(e *Evidence) []verdict.Finding {
 				f.Condition = u.Condition
 				f.IsWeak = true // it is no harm, and so not worth a line unless it is the cause
 				f.IsLasting = true
+				f.IsOfOneFamily = true
 				return f
 			})
 			for i := range bypasses {

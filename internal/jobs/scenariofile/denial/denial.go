@@ -184,7 +184,7 @@ func (h *history) newDenial(why reason, requests []Request) Denial {
 	first, last := addresses[0], addresses[len(addresses)-1]
 	family := ""
 	if c := h.plan.Group(requests[0].Group); c != nil && c.Families().Both() && first.Is6() == last.Is6() {
-		family = cidr.FamilyName(first) + " "
+		family = cidr.FamilyName(first.Is6()) + " "
 	}
 	d.Caller = fmt.Sprintf("%s from %s", why.Principal, first)
 	if len(addresses) > 1 {
@@ -204,13 +204,9 @@ func (h *history) describe(why reason, requests []Request) Denial {
 		d.What += "the ACL " + quoted(why.deciding) + " denies it"
 		d.Details = []string{h.originOfACL(why, first)}
 	default:
-		if gap := h.familyGap(first, acl.Allow); gap != "" {
-			d.What += gap
-			d.Details = []string{h.lossOfAllow(why.step, first)}
-			break
-		}
-		d.What += "no ACL allows it"
-		d.Details = []string{h.lossOfAllow(why.step, first), h.nearMiss(first)}
+		gap := h.familyGap(first, acl.Allow)
+		d.What += cmp.Or(gap, "no ACL allows it")
+		d.Details = []string{h.lossOfAllow(why.step, first), h.nearMiss(first, gap != "")}
 		namesPrincipal := func(e aclsource.Entry) bool { return e.Principal == why.Principal }
 		lostACL := why.step != nil && len(why.step.RemoveACLs) > 0
 		d.IsUnknownPrincipal = !lostACL && !slices.ContainsFunc(h.setupAfter(h.last.Number, first.Broker).Entries, namesPrincipal)
@@ -228,7 +224,7 @@ func (h *history) familyGap(r Request, permission acl.Permission) string {
 		return ""
 	}
 	gap, found := g.ACLGap(h.setupAfter(h.last.Number, r.Broker).authorizer().Reason, r.Principal, []acl.Query{r.Query})
-	if !found || gap.Restricts != (permission == acl.Deny) || gap.Missing.Addr().Is6() != r.Client.Is6() {
+	if !found || !gap.IsWhole || gap.Restricts != (permission == acl.Deny) || gap.Missing.Addr().Is6() != r.Client.Is6() {
 		return ""
 	}
 	return gap.String()
@@ -268,17 +264,23 @@ func allowedUntil(s *plan.Step) string {
 	return fmt.Sprintf("It was allowed until step %d %s", s.Number, s.Change())
 }
 
-// nearMiss names the ALLOW that comes closest to a request, or returns "".
-func (h *history) nearMiss(r Request) string {
+// nearMiss names the ALLOW that comes closest to a request, or returns "". If the ALLOW of the other address family has been
+// named, only a closer one counts.
+func (h *history) nearMiss(r Request, hasNamedOtherFamily bool) string {
 	rank := func(c acl.Candidate) int {
+		isNear := c.Mismatch >= acl.PrincipalCase && c.Mismatch != acl.OtherOperation
+		isOfOtherFamily := c.Binding.Host != acl.AnyHost && strings.Contains(c.Binding.Host, ":") != r.Client.Is6()
 		switch {
 		case c.Binding.Permission != acl.Allow:
-		case c.Mismatch >= acl.PrincipalCase && c.Mismatch != acl.OtherOperation:
+		case isNear && !isOfOtherFamily:
 			return 1
-		case c.Mismatch == acl.OtherPrefix:
+		case hasNamedOtherFamily:
+		case isNear:
 			return 2
-		case c.Mismatch == acl.OtherOperation:
+		case c.Mismatch == acl.OtherPrefix:
 			return 3
+		case c.Mismatch == acl.OtherOperation:
+			return 4
 		}
 		return 0
 	}

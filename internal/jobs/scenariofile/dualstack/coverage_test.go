@@ -59,6 +59,7 @@ func TestOnlyARuleThatTreatsTheFamiliesDifferentlyIsAGap(t *testing.T) {
 		allow("0.0.0.0/0"):                   "misses " + ipv6,
 		allow("*") + deny(ipv4):              "restricts, and misses " + ipv6,
 		allow("*") + deny(ipv6):              "restricts, and misses " + ipv4,
+		overrides("10.1.0.1:0,fd00:1::2:0"):  "restricts, and misses " + ipv6,
 		allow("*") + deny("10.1.0.2"):        "restricts, and misses " + ipv6,
 		overrides("10.1.0.1:0"):              "restricts, and misses " + ipv6,
 		overrides("fd00:1::2:9"):             "misses " + ipv4,
@@ -76,13 +77,13 @@ func TestOnlyARuleThatTreatsTheFamiliesDifferentlyIsAGap(t *testing.T) {
 	} {
 		c := coverageOf(t, changes, Use{Dialled: cidr.Families{IPv4: true}})
 		got := ""
-		for _, trial := range c.trials {
+		for _, trial := range c.trials["a"] {
 			if trial.Restricts {
 				got += "restricts, and "
 			}
 			got += "misses " + trial.Missing.String()
 		}
-		if got != want || len(c.Unchecked()) != len(c.trials) {
+		if got != want || len(c.Unchecked()) != len(c.trials["a"]) {
 			t.Errorf("%s: gap = %q with %d unchecked, want %q", changes, got, len(c.Unchecked()), want)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/cidr"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -102,6 +103,8 @@ type Detour struct {
 	Port         int
 	// MayForward is set if a user's program may pass the connections on.
 	MayForward bool
+	// Lacking is "IPv4" or "IPv6" if Host is the broker's own address, and clients of the group have none of that family.
+	Lacking string
 }
 
 // Detours returns the detours that a group's clients follow.
@@ -127,7 +130,11 @@ func (p *Plan) Detours(s *State, c *topology.Clients) []Detour {
 			continue
 		}
 		isProxy := slices.ContainsFunc(p.File.Nodes, func(n topology.Node) bool { return n.Kind == topology.Exec && isAt(&n) })
-		found = append(found, Detour{Broker: name, Host: host, Port: port, MayForward: isProxy || p.RunsPrograms()})
+		d := Detour{Broker: name, Host: host, Port: port, MayForward: isProxy || p.RunsPrograms()}
+		if slices.Contains(n.Addresses, address) && !allHaveFamily {
+			d.Lacking = cidr.FamilyName(address.Is6())
+		}
+		found = append(found, d)
 	}
 	return found
 }

@@ -45,31 +45,46 @@ func (s *State) ServedFamilies(broker string, c *topology.Clients) cidr.Families
 	return served
 }
 
-// DrawMayDecide reports whether an attempt of a group that draws its family could fail in one family, and succeed in
-// the other. What a user's program does to each is not known.
-func (p *Plan) DrawMayDecide(s *State, c *topology.Clients) bool {
-	if !DrawsFamily(c) {
+// DrawMayDecide reports whether an attempt of a model in a step could fail in one family, and succeed in the other.
+func (p *Plan) DrawMayDecide(s *Step, c *topology.Clients) bool {
+	if !DrawsFamily(c) || IsReal(c) || !s.After.Group(c.Name).Running {
 		return false
 	}
+	// What a user's program does to each family is not known.
 	usesProgram := p.RunsPrograms() || p.ProxyOf(c) != "" || slices.ContainsFunc(bootstrapNodes(c), p.IsExec)
-	if usesProgram || !math.IsInf(p.addressRate(s, c), 1) {
-		return true
-	}
 	return slices.ContainsFunc(p.BrokersOf(c), func(broker string) bool {
-		n := s.Node(broker).Static
-		served := s.ServedFamilies(broker, c)
-		ignoresOneAddress := n.Addr(false).IsValid() && n.Addr(true).IsValid() && served.IPv4 != served.IPv6
-		return ignoresOneAddress || p.mayRefuseOneAddress(p.AddressLimits(s, broker), c)
+		if n := s.After.Node(broker); n.Stopped || n.Paused {
+			return false
+		}
+		return usesProgram || p.mayRefuseOneFamily(s.Before, broker, c) || p.mayRefuseOneFamily(s.After, broker, c)
 	})
 }
 
-// mayRefuseOneAddress reports whether one of a group's addresses has a limit, and one has room for a connection.
-func (p *Plan) mayRefuseOneAddress(limitOf func(netip.Addr) float64, c *topology.Clients) bool {
-	lowest, highest := math.Inf(1), 0.0
-	for address := range p.Addresses(c) {
-		limit := limitOf(address)
-		lowest = min(lowest, limit)
-		highest = max(highest, limit)
+// mayRefuseOneFamily reports whether a broker may turn an application away at one of its addresses, and not at the other.
+func (p *Plan) mayRefuseOneFamily(s *State, broker string, c *topology.Clients) bool {
+	n := s.Node(broker).Static
+	served := s.ServedFamilies(broker, c)
+	ignoresOneAddress := n.Addr(false).IsValid() && n.Addr(true).IsValid() && served.IPv4 != served.IPv6
+	limits := []float64{p.AddressLimits(s, broker)(netip.Addr{})}
+	for address, limit := range p.Overrides(s, broker) {
+		if p.mayComeFrom(c, address.String()) {
+			limits = append(limits, limit)
+		}
 	}
-	return !math.IsInf(lowest, 1) && highest > 0
+	mayFillOneAddress := slices.Min(limits) < float64(p.mostPerAddress()) && slices.Max(limits) > 0
+	return ignoresOneAddress || mayFillOneAddress || !math.IsInf(p.addressRate(s, c), 1)
+}
+
+// countMostPerAddress returns an upper bound on the connections that the groups have to one broker from one address.
+func (p *Plan) countMostPerAddress() int {
+	const ofOneClient = 4 // two for the bootstrap, one to a leader and one to the coordinator
+	clients := 0
+	for _, c := range p.groups() {
+		most := 0
+		for _, o := range c.Origins() {
+			most = max(most, DivideUp(o.Count, fleet.Addresses(o.From)))
+		}
+		clients += most
+	}
+	return clients * ofOneClient
 }

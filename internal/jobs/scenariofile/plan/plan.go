@@ -49,6 +49,8 @@ type Plan struct {
 	byPrograms map[int][]*Step
 	// sources is computed at its first use, because that takes time for each client.
 	sources func() map[groupRange]Source
+	// mostPerAddress is the result of [Plan.countMostPerAddress].
+	mostPerAddress func() int
 }
 
 // Step is a step of the file, with what follows from the other steps.
@@ -96,6 +98,7 @@ func New(path string, lab *topology.Lab, o Flags) (*Plan, error) {
 	}
 	p := &Plan{File: lab, Untested: untested, Implemented: o.Implemented, path: path, set: o.Set}
 	p.sources = sync.OnceValue(p.assignSources)
+	p.mostPerAddress = sync.OnceValue(p.countMostPerAddress)
 	p.groupNamed = map[string]*topology.Clients{}
 	for _, c := range p.groups() {
 		p.groupNamed[c.Name] = c

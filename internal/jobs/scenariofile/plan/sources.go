@@ -53,8 +53,10 @@ func (p *Plan) assignSources() map[groupRange]Source {
 			}
 			continue
 		}
-		for _, o := range c.Origins() {
-			counts[groupRange{c.Name, o.From}] = o.Count
+		origins := c.Origins()
+		largest := slices.MaxFunc(origins, func(a, b topology.Origin) int { return a.Count - b.Count })
+		for _, o := range origins {
+			counts[groupRange{c.Name, o.From}] = largest.Count
 		}
 	}
 	narrowerFirst := func(a, b groupRange) int {

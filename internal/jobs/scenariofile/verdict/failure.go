@@ -35,7 +35,7 @@ type Finding struct {
 	IsLasting bool
 	// IsLastResort is set for a weak finding that any other one replaces.
 	IsLastResort bool
-	// IsOfOneFamily is set for an ALLOW if a DENY covers only the other address family of the same group.
+	// IsOfOneFamily is set for what lets a group in, if a DENY or a limit covers only its other address family.
 	IsOfOneFamily bool
 }
 
@@ -57,6 +57,14 @@ func (f *Finding) mayFollowFromRetries(found []Finding) bool {
 	return f.Kind == CauseRate && slices.ContainsFunc(found, func(other Finding) bool {
 		causesRetries := slices.Contains([]CauseKind{CauseLimit, CauseLogin, CauseCertificate}, other.Kind)
 		return causesRetries && f.isKeptOutBy(&other)
+	})
+}
+
+// isBypassed reports whether the finding is a limit or a rate, and another one says that its clients get around it by their
+// other address family.
+func (f *Finding) isBypassed(found []Finding) bool {
+	return (f.Kind == CauseLimit || f.Kind == CauseRate) && slices.ContainsFunc(found, func(other Finding) bool {
+		return other.IsOfOneFamily && other.By == f.By && f.isKeptOutBy(&other)
 	})
 }
 
@@ -128,7 +136,8 @@ func (f *Failure) SelectCauses(found []Finding) (causes, others []Cause) {
 		return finding.Kind == CauseMemory || finding.FailsStep || slices.ContainsFunc(f.Checks, explainsCheck)
 	}
 	isWeak := func(finding *Finding) bool {
-		return finding.IsWeak || finding.mayFollowFromRetries(found) || finding.countsRetriesOfOthers(found)
+		return finding.IsWeak || finding.mayFollowFromRetries(found) || finding.countsRetriesOfOthers(found) ||
+			finding.isBypassed(found)
 	}
 	hasStrong := false
 	highestRank := math.MinInt

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
+	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/base/cidr"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/dualstack"
 	"github.com/brokerlab/brokerlab/internal/step/condition"
@@ -28,6 +30,9 @@ func (l *Ledger) noteFamilies() {
 	}
 }
 
+// NoteACLs records all ACLs of a broker, after a program may have changed them.
+func (l *Ledger) NoteACLs(broker string, acls []acl.Binding) { l.families.NoteACLs(broker, acls) }
+
 // UsedFamilyOf reports whether the group had a connection or an attempt in the family of an address during the step. It is
 // true for both families if it had none.
 func (g *Group) UsedFamilyOf(address netip.Addr) bool {
@@ -38,16 +43,21 @@ func (g *Group) UsedFamilyOf(address netip.Addr) bool {
 
 // mayHaveDrawnBadly reports whether an attempt of a model has failed or hangs that could have succeeded in its other family.
 func (g *Group) mayHaveDrawnBadly() bool {
-	hangs := slices.Max(append(g.Pending[fleet.ConnectLatency], 0)) >= maxNormalWait
-	return g.drawMayDecide && !g.stopped && (g.Counts[fleet.CountRefused] > 0 || hangs)
+	if !g.drawMayDecide {
+		return false
+	}
+	hangs := func(wait time.Duration) bool { return wait >= maxNormalWait }
+	return g.Counts[fleet.CountRefused] > 0 || slices.ContainsFunc(g.Pending[fleet.ConnectLatency], hangs)
 }
 
 const reasonDraw = "a draw between IPv4 and IPv6 decides how long its connections take"
 
 // withBadDraws widens an observation of working by the models that could work after other draws.
 func (all Groups) withBadDraws(o condition.Observation) condition.Observation {
-	for _, g := range all.Where((*Group).mayHaveDrawnBadly) {
-		o.High += float64(g.NotWorking())
+	for _, g := range all {
+		if g.mayHaveDrawnBadly() {
+			o.High += float64(g.NotWorking())
+		}
 	}
 	return o
 }

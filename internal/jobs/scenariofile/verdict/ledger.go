@@ -107,7 +107,7 @@ func (l *Ledger) Begin(s *plan.Step) Groups {
 	for i := range l.plan.File.Scenario.Clients {
 		if c := &l.plan.File.Scenario.Clients[i]; c.App != nil {
 			l.bursts[c.Name] = min(l.plan.ConnectionBurst(s.Before, c), l.plan.ConnectionBurst(s.After, c))
-			l.drawMayDecide[c.Name] = !c.App.Real && (l.plan.DrawMayDecide(s.Before, c) || l.plan.DrawMayDecide(s.After, c))
+			l.drawMayDecide[c.Name] = l.plan.DrawMayDecide(s, c)
 		}
 	}
 	l.Tallies = l.dropsSinceLastStep()
@@ -237,6 +237,7 @@ func (l *Ledger) NoteProgramChange(change *plan.Step) {
 	l.lastChange = time.Now()
 	l.changeStep = l.step.Number
 	l.noteChange(change)
+	l.families.NoteChange(change)
 }
 
 // AtStart returns the groups as they are when the current step has just started those that it names. before is the result of

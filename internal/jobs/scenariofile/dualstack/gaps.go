@@ -1,80 +1,35 @@
-// Package dualstack finds the ACLs, per-IP limits and quotas that treat a client group's IPv4 and IPv6 addresses
-// differently, and says which of those a run has left untried. It does no I/O.
 package dualstack
 
 import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/base/cidr"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalimits"
-	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
 // Gap is a rule that applies to addresses of a group in one family, and not to those in the other.
 type Gap struct {
 	Rule      string       // such as "the ALLOW for 10.1.0.0/24"
-	IsACL     bool         // otherwise it is a limit or a quota, which applies to new connections
 	Restricts bool         // it is a DENY, or a lower limit
-	Missing   netip.Prefix // the group's range that it does not cover
+	Missing   netip.Prefix // the group's range or address that it does not cover
+	IsWhole   bool         // it is an ACL, and no other one makes up for it at any address of that family
+
+	isACL       bool   // any other rule applies only to new connections
+	lacksClient bool   // the group has too few clients to meet both sides
+	remedy      string // the edit that closes it
 }
 
 func (g Gap) String() string {
-	return fmt.Sprintf("%s does not cover their %s addresses in %s", g.Rule, cidr.FamilyName(g.Missing.Addr()), g.Missing)
-}
-
-// source is an address of a group, and the range that it is from.
-type source struct {
-	address netip.Addr
-	from    netip.Prefix
-}
-
-// Group is a client group with addresses of both families.
-type Group struct {
-	*topology.Clients
-	plan       *plan.Plan
-	ipv4, ipv6 []source
-}
-
-// GroupOf returns a group's addresses, or nil unless brokers could see it in both families. A range without a client
-// counts with its first address, because a real client may be there.
-func GroupOf(p *plan.Plan, c *topology.Clients) *Group {
-	if !c.Families().Both() || p.ProxyOf(c) != "" {
-		return nil
+	family := cidr.FamilyName(g.Missing.Addr().Is6())
+	if g.Missing.IsSingleIP() {
+		return fmt.Sprintf("%s does not cover their %s address %s", g.Rule, family, g.Missing.Addr())
 	}
-	g := &Group{Clients: c, plan: p}
-	for _, o := range c.Origins() {
-		family := &g.ipv4
-		if o.From.Addr().Is6() {
-			family = &g.ipv6
-		}
-		own := p.Source(c, &o)
-		for i := range max(o.Count, 1) {
-			s := source{own.Addr(i), o.From}
-			if len(o.Addresses) > 0 {
-				s.from = netip.PrefixFrom(s.address, s.address.BitLen())
-			}
-			*family = append(*family, s)
-		}
-	}
-	return g
-}
-
-// differ returns an address of each family that get different values, if one family has a value that the other lacks.
-func differ[V comparable](g *Group, valueOf func(netip.Addr) V) (one, other source, found bool) {
-	for _, pair := range [][2][]source{{g.ipv4, g.ipv6}, {g.ipv6, g.ipv4}} {
-		ofOther := map[V]bool{}
-		for _, s := range pair[1] {
-			ofOther[valueOf(s.address)] = true
-		}
-		if i := slices.IndexFunc(pair[0], func(s source) bool { return !ofOther[valueOf(s.address)] }); i >= 0 {
-			return pair[0][i], pair[1][0], true
-		}
-	}
-	return source{}, source{}, false
+	return fmt.Sprintf("%s does not cover their %s addresses in %s", g.Rule, family, g.Missing)
 }
 
 // ACLGap returns the ACL by which a principal has all of some permissions in one family, and not in the other.
@@ -87,11 +42,13 @@ func (g *Group) ACLGap(decide func(acl.Query) acl.Reason, principal string, perm
 	firstDenied := func(address netip.Addr) int {
 		return slices.IndexFunc(permissions, func(q acl.Query) bool { return !decideAt(q, address).Allowed })
 	}
-	allowed, denied, found := differ(g, func(address netip.Addr) bool { return firstDenied(address) < 0 })
+	isAllowed := func(address netip.Addr) bool { return firstDenied(address) < 0 }
+	p, found := differing(g, isAllowed)
 	if !found {
 		return Gap{}, false
 	}
-	if firstDenied(denied.address) < 0 {
+	allowed, denied := p.ipv4, p.ipv6
+	if !isAllowed(allowed.address) {
 		allowed, denied = denied, allowed
 	}
 	q := permissions[firstDenied(denied.address)]
@@ -99,19 +56,27 @@ func (g *Group) ACLGap(decide func(acl.Query) acl.Reason, principal string, perm
 	if deciding == nil { // no DENY matches, so an ALLOW matches only the other address
 		deciding, uncovered = decideAt(q, allowed.address).Deciding, denied
 	}
+	restricts := deciding.Permission == acl.Deny
+	// Kafka compares a single host as text, and a release that has matched no range may know none.
+	remedy := "add the same for each of them, in Java's form such as " + acl.HostText(uncovered.address)
+	if strings.Contains(deciding.Host, "/") {
+		remedy = "add the same for " + uncovered.from.String()
+	}
 	return Gap{
-		Rule: fmt.Sprintf("the %s for %s", deciding.Permission, deciding.Host), IsACL: true,
-		Restricts: deciding.Permission == acl.Deny, Missing: uncovered.from,
+		Rule: fmt.Sprintf("the %s for %s", deciding.Permission, deciding.Host), Restricts: restricts, Missing: uncovered.from,
+		IsWhole: g.all(uncovered.address, func(address netip.Addr) bool { return isAllowed(address) == restricts }),
+		isACL:   true, lacksClient: p.lacksClient(), remedy: remedy,
 	}, true
 }
 
 // limitGap returns the entry for one address by which the families have different limits. An address that no entry
 // names has the value of the invalid address.
 func (g *Group) limitGap(rule string, limitOf func(netip.Addr) float64) (_ Gap, found bool) {
-	named, uncovered, found := differ(g, limitOf)
+	p, found := differing(g, limitOf)
 	if !found {
 		return Gap{}, false
 	}
+	named, uncovered := p.ipv4, p.ipv6
 	if limitOf(named.address) == limitOf(netip.Addr{}) {
 		named, uncovered = uncovered, named
 	}
@@ -119,6 +84,7 @@ func (g *Group) limitGap(rule string, limitOf func(netip.Addr) float64) (_ Gap, 
 	return Gap{
 		Rule:      fmt.Sprintf("the %s of %.0f for %s", rule, limit, named.address),
 		Restricts: limit < limitOf(uncovered.address), Missing: uncovered.from,
+		lacksClient: p.lacksClient(), remedy: "add the same for " + uncovered.address.String(),
 	}, true
 }
 
@@ -137,4 +103,18 @@ func (g *Group) QuotaGap(s *plan.State) (_ Gap, found bool) {
 		_, rate, _ := quotaOf(address)
 		return rate
 	})
+}
+
+// listenerGap returns the listener of a broker that serves one family, if that keeps out clients without an application.
+// An application uses the other family, or fails.
+func (g *Group) listenerGap(served cidr.Families) (_ Gap, found bool) {
+	if g.App != nil || served.IPv4 == served.IPv6 {
+		return Gap{}, false
+	}
+	uncovered := g.pairs[0].ipv6
+	if served.IPv6 {
+		uncovered = g.pairs[0].ipv4
+	}
+	remedy := "let it serve " + cidr.FamilyName(uncovered.address.Is6())
+	return Gap{Rule: "listener " + g.Listener.Name, Missing: uncovered.from, remedy: remedy}, true
 }
