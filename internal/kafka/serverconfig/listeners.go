@@ -3,6 +3,7 @@ package serverconfig
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
@@ -53,6 +54,18 @@ func AdvertisedEndpoints(config map[string]string) []Endpoint {
 	}
 	endpoints, _ := ParseEndpoints(entries)
 	return endpoints
+}
+
+// AddressOf returns the IP address of a listener in a value of listeners or advertised.listeners. It is not valid for a
+// name, a wildcard or an invalid entry.
+func AddressOf(list, listener string) netip.Addr {
+	endpoints, _ := ParseEndpoints(kafkaconfig.SplitList(list))
+	for _, e := range endpoints {
+		if address, err := netip.ParseAddr(e.Host); err == nil && strings.EqualFold(e.Name, listener) && !address.IsUnspecified() {
+			return address.Unmap()
+		}
+	}
+	return netip.Addr{}
 }
 
 // AdvertisedHost returns the host that a lab's broker advertises for a listener that advertised.listeners does not name.

@@ -25,12 +25,13 @@ const (
 func (s *Set) familiesOf(l serverconfig.Listener) []family {
 	servesIPv4, _ := serverconfig.Families(l.Host, false)
 	_, servesIPv6 := serverconfig.Families(l.Host, s.file.IsIPv4Only())
+	advertised := s.advertisedAddress(l)
 	switch {
-	case !servesIPv4:
+	case !servesIPv4, isIPv6(l.Host) && !servesIPv6, servesIPv6 && advertised.Is6():
 		return []family{ipv6}
 	case sharesPort(s.config, l):
 		return []family{ipv4}
-	case isIPv6(l.Host), servesIPv6 && s.offersIPv6(l):
+	case servesIPv6 && !advertised.IsValid() && (isIPv6(l.Host) || s.asksForIPv6(l)):
 		return []family{ipv4, ipv6}
 	}
 	return []family{anyFamily}
@@ -41,17 +42,20 @@ func isIPv6(host string) bool {
 	return address.Unmap().Is6()
 }
 
-// offersIPv6 reports whether a listener advertises an IPv6 address, or Strimzi asks for a service with one.
-func (s *Set) offersIPv6(l serverconfig.Listener) bool {
-	advertisesIPv6 := slices.ContainsFunc(serverconfig.AdvertisedEndpoints(s.config.Properties),
-		func(e serverconfig.Endpoint) bool { return e.Name == l.Name && isIPv6(e.Host) })
+// advertisedAddress returns the IP address that a listener advertises. It is not valid for a name.
+func (s *Set) advertisedAddress(l serverconfig.Listener) netip.Addr {
+	return serverconfig.AddressOf(s.config.Properties["advertised.listeners"], l.Name)
+}
+
+// asksForIPv6 reports whether Strimzi asks for a service with an IPv6 address.
+func (s *Set) asksForIPv6(l serverconfig.Listener) bool {
 	strimziName := strings.ToLower(strings.TrimSuffix(l.Name, fmt.Sprintf("-%d", l.Port)))
 	fields := s.file.Fields()
 	fieldHas := func(name, text string) bool {
 		field := fields["spec.kafka.listeners."+strimziName+".configuration."+name]
 		return field != nil && strings.Contains(field.Value, text)
 	}
-	return advertisesIPv6 || fieldHas("ipFamilies", "IPv6") || fieldHas("ipFamilyPolicy", "DualStack")
+	return fieldHas("ipFamilies", "IPv6") || fieldHas("ipFamilyPolicy", "DualStack")
 }
 
 // sharesPort reports whether a listener has the port of another, which Kafka allows for one IPv4 and one IPv6 address.

@@ -42,7 +42,8 @@ func TestAGateHasIPv6ClientsForAListenerThatNamesIPv6(t *testing.T) {
 		"the IPv4 wildcard":          {withClientsOn("0.0.0.0"), v4},
 		"the IPv6 wildcard":          {withClientsOn("[::]"), both},
 		"an IPv6 address":            {withClientsOn("[2001:db8::5]"), v6},
-		"an advertised IPv6 address": {advertised, both},
+		"an advertised IPv6 address": {advertised, v6},
+		"an advertised IPv4 address": {strings.Replace(withClientsOn("[::]"), "CLIENTS://kafka1.invalid", "CLIENTS://192.0.2.5", 1), v4},
 		"a JVM without IPv6":         {ipv4Only, v4},
 	} {
 		g := newGate(t, c.config)

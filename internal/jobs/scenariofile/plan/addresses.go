@@ -1,8 +1,6 @@
 package plan
 
 import (
-	"errors"
-	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -10,7 +8,6 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/cidr"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
-	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -59,24 +56,6 @@ func ipv4OnlyVariable(n *topology.Node) string {
 		}
 	}
 	return ""
-}
-
-// checkIPv4OnlyFiles refuses IPv6 clients of a broker whose config-file limits its JVM to IPv4. A lab does not apply a
-// file's JVM options, so it would serve clients that the real broker cannot.
-func (p *Plan) checkIPv4OnlyFiles() error {
-	var problems []error
-	for _, c := range p.groups() {
-		reachesOverIPv6 := func(to topology.Endpoint) bool {
-			file := labconfig.FileOf(p.File.NodeNamed(to.Node))
-			return to.Address.Addr().Is6() && file != nil && file.IsIPv4Only()
-		}
-		hasSuchTarget := func(o topology.Origin) bool { return slices.ContainsFunc(o.To, reachesOverIPv6) }
-		if dialledFamilies(c).IPv6 && slices.ContainsFunc(c.Origins(), hasSuchTarget) {
-			problems = append(problems, fmt.Errorf("%s: group %s uses IPv6, which its broker would not serve, because its config-file has %s: "+
-				"remove that option, or give the group an IPv4 range under from", c.At, c.Name, serverconfig.IPv4OnlyOption))
-		}
-	}
-	return errors.Join(problems...)
 }
 
 // listensAt reports whether one of a node's listeners may accept connections to an address.

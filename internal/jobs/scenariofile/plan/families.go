@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/cidr"
-	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
@@ -29,8 +28,8 @@ func dialledFamilies(c *topology.Clients) cidr.Families {
 	return cidr.Families{IPv4: !prefersIPv6, IPv6: prefersIPv6}
 }
 
-// ServedFamilies returns the families in which a broker accepts connections to a group's listener. That leaves out IPv6
-// if the broker's config-file does, although a lab does not apply the file's JVM options.
+// ServedFamilies returns the families in which a broker accepts connections to a group's listener. That leaves out a
+// family that only the lab serves, and the broker's config-file does not.
 func (s *State) ServedFamilies(broker string, c *topology.Clients) cidr.Families {
 	n := s.Node(broker).Static
 	var served cidr.Families
@@ -39,8 +38,8 @@ func (s *State) ServedFamilies(broker string, c *topology.Clients) cidr.Families
 			served.Add(address)
 		}
 	}
-	if file := labconfig.FileOf(n); file != nil && file.IsIPv4Only() {
-		served.IPv6 = false
+	if only, isLimited := servedByFile(n, c.Listener.Name); isLimited {
+		served = cidr.Families{IPv4: served.IPv4 && !only.isIPv6, IPv6: served.IPv6 && only.isIPv6}
 	}
 	return served
 }

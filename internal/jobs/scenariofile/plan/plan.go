@@ -106,7 +106,7 @@ func New(path string, lab *topology.Lab, o Flags) (*Plan, error) {
 	p.planSteps()
 	c := &checker{Plan: p, warnings: warnings, idleTimeouts: map[string][]time.Duration{}}
 	err = errors.Join(c.checkImplemented(), c.checkConfigs(), c.checkSteps(), c.checkEntities(), c.checkPush(), c.checkApps(), c.checkReal(),
-		c.checkCertificates(), c.checkLogins(), c.checkSubscribers(), c.checkIPv4OnlyFiles())
+		c.checkCertificates(), c.checkLogins(), c.checkSubscribers(), c.checkFileFamilies())
 	if err != nil {
 		return nil, untested.Differences.Explain(err)
 	}
