@@ -92,6 +92,11 @@ func TestAGroupOfADualStackSubnetIsJudgedInBothFamilies(t *testing.T) {
 	cases := append(applicationCases(), []dualStackCase{
 		{"two clients", withAuthorizer, onlyIPv4, producers + "2", noneDenied, 1, harness.Cause{Kind: "acl", By: "WRITE TOPIC:t"}, dualIPv6},
 		{name: "one client", config: withAuthorizer, acls: onlyIPv4, group: producers + "1", step: noneDenied, exit: 2, missing: dualIPv6},
+		{name: "one client at a listener for IPv4", config: servesOnlyIPv4, group: producers + "1", step: noneDenied, exit: 2, missing: dualIPv6},
+		{
+			"records get around a DENY", withAuthorizer, aliceACL("ALLOW", "*") + aliceACL("DENY", dualIPv4), producers + "2",
+			"until: {responses: '>= 60'}, timeout: 2m, assert: {records: 0}", 1, harness.Cause{Kind: "allow", By: "WRITE TOPIC:t"}, dualIPv6,
+		},
 		{
 			"clients cannot fall back", servesOnlyIPv4, "", producers + "2", "until: {refused: 1}, timeout: 2m, assert: {connected: 2}",
 			1, harness.Cause{Kind: "address", By: "listeners"}, "fd00:9::10",
@@ -135,6 +140,55 @@ func TestLongLibrariesAndKafkaAreJudgedInBothFamilies(t *testing.T) {
 	for _, flags := range []string{"--real", "--target kafka", "--real --target kafka"} {
 		for _, c := range applicationCases() {
 			t.Run(c.name+" "+flags, func(t *testing.T) { c.check(t, strings.Fields(flags)...) })
+		}
+	}
+}
+
+func TestAnACLThatAProgramCreatesForOneFamilyIsNotChecked(t *testing.T) {
+	t.Parallel()
+	for hosts, want := range map[string]int{"--allow-host " + dualIPv4: 2, "--allow-host " + dualIPv4 + " --allow-host " + dualIPv6: 0} {
+		file := harness.WriteFile(t, t.TempDir(), "s.yaml", fmt.Sprintf(`name: dual
+nodes: {b: {kind: broker, config: {%s, super.users: "User:ANONYMOUS"}}}
+subnets: {dc: {cidr: [%s, %q]}}
+topics: {t: {}}
+clients: {p: {count: 1, app: java-producer, topic: t, listener: SSL, user: alice}}
+steps:
+  - exec: {in: dc, cmd: "%s acls --bootstrap-server b:9092 --add --allow-principal User:alice --operation Write --topic t %s"}
+  - {connect: p, %s}
+`, withAuthorizer, dualIPv4, dualIPv6, harness.BinaryPath(t), hosts, allWork))
+		if code, r := harness.RunScenarios(t, file); code != want || len(r.Scenarios[0].Steps) != 2 {
+			t.Errorf("run with %s = exit %d, want %d after both steps:\n%s", hosts, code, want, r.Scenarios[0].Message)
+		}
+	}
+}
+
+func TestAFamilyThatTheHostsOfAConfigFileRuleOutIsRefused(t *testing.T) {
+	t.Parallel()
+	const java, librdkafka = "app: java-producer, topic: t", "app: librdkafka-producer, topic: t"
+	for _, c := range []struct {
+		bound, advertised, group string
+		want                     int
+	}{
+		{"10.0.0.5", "kafka.invalid", "from: '" + dualIPv6 + "'", 2},
+		{"10.0.0.5", "kafka.invalid", librdkafka, 2},
+		{"0.0.0.0", "10.0.0.5", java + prefersIPv6, 2},
+		{"[2001:db8::5]", "kafka.invalid", java, 2},
+		{"10.0.0.5", "10.0.0.5", java, 0},
+		{"10.0.0.5", "[2001:db8::5]", "from: " + dualIPv4, 0},
+		{"0.0.0.0", "kafka.invalid", librdkafka, 0},
+	} {
+		dir := t.TempDir()
+		harness.WriteFile(t, dir, "server.properties",
+			fmt.Sprintf("listeners=PLAINTEXT://%s:9092\nadvertised.listeners=PLAINTEXT://%s:9092\n", c.bound, c.advertised))
+		file := harness.WriteFile(t, dir, "s.yaml", fmt.Sprintf(`name: dual
+nodes: {b: {kind: broker, config-file: server.properties}}
+subnets: {dc: {cidr: [%s, %q]}}
+topics: {t: {}}
+clients: {p: {count: 2, %s}}
+steps: [{connect: p, until: {connected: 2}}]
+`, dualIPv4, dualIPv6, c.group))
+		if r := harness.Brokerlab(t, "lab", "validate", file); r.Code != c.want {
+			t.Errorf("lab validate of %+v = exit %d:\n%s", c, r.Code, r.Stderr)
 		}
 	}
 }

@@ -54,20 +54,22 @@ func deniedRequests(e *Evidence) []verdict.Finding {
 }
 
 // remainingAllows names what still allows the groups that a failed condition expects to be denied. A condition on
-// another metric than denied expects that only if the latest change revokes a permission.
+// another metric than denied expects that only if the latest change revokes a permission, or if a DENY covers the
+// group's other address family.
 func remainingAllows(e *Evidence) []verdict.Finding {
 	change := e.Plan.Latest(e.Step, func(s *plan.Step) bool { return !s.Does.KeepsResponses })
 	hasRevoked := change != nil && len(change.Revocations()) > 0
-	groups := e.Groups.Where(func(g *verdict.Group) bool {
+	expectsDenials := func(g *verdict.Group, isAnyMetric bool) bool {
 		wasAllowed := g.Counts[fleet.CountResponses] > g.Counts[fleet.CountErrors]
 		return wasAllowed && slices.ContainsFunc(e.Unmet, func(u verdict.Unmet) bool {
 			if !u.ExpectsDenials() {
 				return false
 			}
-			isAboutACLs := hasRevoked || u.Condition.Metric.Is(condition.Denied)
+			isAboutACLs := isAnyMetric || u.Condition.Metric.Is(condition.Denied)
 			return isAboutACLs && plan.Covers(u.Condition, g.Spec.Name)
 		})
-	})
+	}
+	groups := e.Groups.Where(func(g *verdict.Group) bool { return expectsDenials(g, hasRevoked || g.Spec.Families().Both()) })
 	var requests []denial.Request
 	for _, g := range groups {
 		requests = append(requests, e.unloggedRequests(g)...)
@@ -77,6 +79,12 @@ func remainingAllows(e *Evidence) []verdict.Finding {
 	for i := range denials {
 		d := &denials[i]
 		allowed := groups.Where(func(g *verdict.Group) bool { return slices.Contains(d.Groups, g.Spec.Name) })
+		if !d.IsOfOneFamily {
+			allowed = allowed.Where(func(g *verdict.Group) bool { return expectsDenials(g, hasRevoked) })
+		}
+		if len(allowed) == 0 {
+			continue
+		}
 		what := d.Caller + " (" + allowed.Title() + ") " + d.What
 		f := newFinding(verdict.CauseAllow, d.Permission, allowed, d.Step, append([]string{what}, d.Details...)...)
 		f.IsWeak = true // it is no harm, and so not worth a line unless it is the cause

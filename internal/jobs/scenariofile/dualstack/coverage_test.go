@@ -29,13 +29,19 @@ func quota(ip string) string { return "{quota: {ip: '" + ip + "', connection_cre
 // coverageOf connects two producers after some changes, and records that they did this.
 func coverageOf(t *testing.T, changes string, use Use) *Coverage {
 	t.Helper()
-	lab, err := topology.Parse("s.yaml", fmt.Appendf(nil, `name: s
+	return coverageOfFile(t, use, fmt.Sprintf(`name: s
 nodes: {b: {kind: broker, config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}}}
 subnets: {dc: {cidr: [%s, %q]}}
 topics: {t: {}}
 clients: {a: {count: 2, app: librdkafka-producer, topic: t}}
 steps: [%s {connect: a, until: {working: 2}}]
 `, ipv4, ipv6, changes))
+}
+
+// coverageOfFile records what group a did in the last step.
+func coverageOfFile(t *testing.T, use Use, text string) *Coverage {
+	t.Helper()
+	lab, err := topology.Parse("s.yaml", []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,6 +114,32 @@ func TestAGapIsCheckedOnceApplicationsHaveMetBothSides(t *testing.T) {
 	} {
 		if unchecked := coverageOf(t, c.changes, c.use).Unchecked(); (len(unchecked) == 0) != c.isChecked {
 			t.Errorf("%s with %+v: unchecked = %q, want checked: %t", c.changes, c.use, unchecked, c.isChecked)
+		}
+	}
+}
+
+func TestAGapNeedsAClientInEachRangeAndAtEachBrokerThatDiffers(t *testing.T) {
+	t.Parallel()
+	const oneSubnet = "subnets: {dc: {cidr: [10.1.0.0/24, 'fd00:1::/64']}}\n"
+	for head, enough := range map[string]int{
+		oneSubnet + "nodes: {b: {kind: broker, config: {max.connections.per.ip.overrides: '10.1.0.1:0'}}, c: {kind: broker}}": 4,
+		oneSubnet + "nodes: {b: {kind: broker, listeners: 'PLAINTEXT://b:9092'}, c: {kind: broker}}":                          4,
+		`subnets: {dc: {count: 3, from: [10.1.0.0/16, "fd00:1::/48"], prefix: [24, 64]}}
+nodes: {b: {kind: broker, config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer}}}
+acls:
+  - {principal: "User:*", host: 10.1.0.0/16, operation: DESCRIBE, resource: "Topic:t"}
+  - {principal: "User:*", host: "fd00:1::/63", operation: DESCRIBE, resource: "Topic:t"}`: 6,
+	} {
+		for count, wantsChecked := range map[int]bool{enough - 1: false, enough: true} {
+			c := coverageOfFile(t, Use{Dialled: cidr.Families{IPv4: true, IPv6: true}}, fmt.Sprintf(`name: s
+%s
+topics: {t: {}}
+clients: {a: {count: %d, from: dc, behaviour: metadata, topic: t}}
+steps: [{connect: a, until: {connected: 1}}]
+`, head, count))
+			if unchecked := c.Unchecked(); (len(unchecked) == 0) != wantsChecked {
+				t.Errorf("%d clients with\n%s\nunchecked = %q, want checked: %t", count, head, unchecked, wantsChecked)
+			}
 		}
 	}
 }

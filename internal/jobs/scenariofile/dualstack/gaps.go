@@ -21,10 +21,14 @@ type Gap struct {
 
 	isACL       bool   // any other rule applies only to new connections
 	lacksClient bool   // the group has too few clients to meet both sides
+	other       string // what applies in Missing instead, if that is not the default
 	remedy      string // the edit that closes it
 }
 
 func (g Gap) String() string {
+	if g.other != "" {
+		return g.Rule + " differs from " + g.other
+	}
 	family := cidr.FamilyName(g.Missing.Addr().Is6())
 	if g.Missing.IsSingleIP() {
 		return fmt.Sprintf("%s does not cover their %s address %s", g.Rule, family, g.Missing.Addr())
@@ -81,11 +85,16 @@ func (g *Group) limitGap(rule string, limitOf func(netip.Addr) float64) (_ Gap, 
 		named, uncovered = uncovered, named
 	}
 	limit := limitOf(named.address)
-	return Gap{
+	gap := Gap{
 		Rule:      fmt.Sprintf("the %s of %.0f for %s", rule, limit, named.address),
 		Restricts: limit < limitOf(uncovered.address), Missing: uncovered.from,
 		lacksClient: p.lacksClient(), remedy: "add the same for " + uncovered.address.String(),
-	}, true
+	}
+	if own := limitOf(uncovered.address); own != limitOf(netip.Addr{}) {
+		gap.other = fmt.Sprintf("that of %.0f for their %s address %s", own, cidr.FamilyName(uncovered.address.Is6()), uncovered.address)
+		gap.remedy = "give both the same"
+	}
+	return gap, true
 }
 
 // OverrideGap returns the entry of max.connections.per.ip.overrides by which a broker's limits differ by family.
