@@ -9,6 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/harness"
 )
 
+const gateAuthorizer = "authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
 // gatePermission is an operation that a principal performs on a resource.
 type gatePermission struct{ principal, operation, resource string }
 
@@ -16,6 +18,57 @@ type gatePermission struct{ principal, operation, resource string }
 func (p gatePermission) acl(permission string) string {
 	return fmt.Sprintf(`{principal: "User:%s", operation: %s, resource: %q, permission: %s}`,
 		p.principal, p.operation, p.resource, permission)
+}
+
+// aclsFor returns an ACL for each host.
+func (p gatePermission) aclsFor(permission string, hosts []string) []string {
+	var acls []string
+	for _, host := range hosts {
+		acls = append(acls, fmt.Sprintf("%s, host: %q}", strings.TrimSuffix(p.acl(permission), "}"), host))
+	}
+	return acls
+}
+
+// cause returns a cause that names the permission.
+func (p gatePermission) cause(kind string) harness.Cause {
+	resourceType, name, _ := strings.Cut(p.resource, ":")
+	return harness.Cause{Kind: kind, By: fmt.Sprintf("%s %s:%s", p.operation, strings.ToUpper(resourceType), name)}
+}
+
+// aclAction returns the action that adds and removes ACLs.
+func aclAction(added, removed []string) string {
+	list := func(key string, acls []string) string {
+		if len(acls) == 0 {
+			return ""
+		}
+		return fmt.Sprintf("%s: [%s]", key, joinEntries(acls...))
+	}
+	return mapIfSet("acls", list("add", added), list("remove", removed))
+}
+
+// drawRange draws which range of each family stands for the group in an ACL.
+func (g *gate) drawRange() func(gateFamily) string {
+	if g.oneIn(3) {
+		return func(f gateFamily) string { return f.everyone }
+	}
+	return func(f gateFamily) string { return f.dc }
+}
+
+// addAuthorizer adds an authorizer, and ACLs that give the group these permissions in all its families. It returns the
+// hosts of those ACLs.
+func (g *gate) addAuthorizer(allowed []gatePermission) (hosts []string) {
+	g.file.config = append(g.file.config, gateAuthorizer)
+	g.file.topics = []string{"other: {}"}
+	g.file.users = []string{"admin: {}", "alice: {}", "bob: {}", "carol: {}"}
+	g.file.acls = []string{gatePermission{"bob", "WRITE", "Topic:t"}.acl("ALLOW")} // for the feeder
+	hosts = []string{"*"}
+	if !g.oneIn(3) {
+		hosts = g.families.each(g.drawRange())
+	}
+	for _, permission := range allowed {
+		g.file.acls = append(g.file.acls, permission.aclsFor("ALLOW", hosts)...)
+	}
+	return hosts
 }
 
 // neededPermissions returns the permissions that the group has an ALLOW for, and cannot work without.
@@ -38,14 +91,8 @@ func (g *gate) neededPermissions() []gatePermission {
 // resource.
 func (g *gate) drawACL() {
 	g.drawGroup(slices.Concat(gateProducers, gateConsumers))
-	g.file.config = []string{"authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
-	g.file.topics = []string{"other: {}"}
-	g.file.users = []string{"admin: {}", "alice: {}", "bob: {}", "carol: {}"}
-	g.file.acls = []string{gatePermission{"bob", "WRITE", "Topic:t"}.acl("ALLOW")} // for the feeder
 	needed := g.neededPermissions()
-	for _, permission := range needed {
-		g.file.acls = append(g.file.acls, permission.acl("ALLOW"))
-	}
+	hosts := g.addAuthorizer(needed)
 
 	target := harness.Pick(g.rand, needed...)
 	deniesDescribe := g.group.client.isApp() && g.oneIn(4)
@@ -65,18 +112,17 @@ func (g *gate) drawACL() {
 	default:
 		unneeded.resource = "Topic:other"
 	}
-	g.file.acls = append(g.file.acls, unneeded.acl("ALLOW"))
+	g.file.acls = append(g.file.acls, unneeded.aclsFor("ALLOW", hosts)...)
 	if !g.harmful {
 		target = unneeded
 	}
-	action := fmt.Sprintf("acls: {add: [%s]}", target.acl("DENY"))
-	repair := fmt.Sprintf("acls: {remove: [%s]}", target.acl("DENY"))
+	denies := target.aclsFor("DENY", hosts)
+	action, repair := aclAction(denies, nil), aclAction(nil, denies)
 	if !deniesDescribe && g.oneIn(2) {
-		action = fmt.Sprintf("acls: {remove: [%s]}", target.acl("ALLOW"))
-		repair = fmt.Sprintf("acls: {add: [%s]}", target.acl("ALLOW"))
+		allows := target.aclsFor("ALLOW", hosts)
+		action, repair = aclAction(nil, allows), aclAction(allows, nil)
 	}
-	resourceType, name, _ := strings.Cut(target.resource, ":")
-	g.cause = harness.Cause{Kind: "acl", By: fmt.Sprintf("%s %s:%s", target.operation, strings.ToUpper(resourceType), name)}
+	g.cause = target.cause("acl")
 
 	g.drawConnectionForm(!deniesDescribe) // a library keeps its metadata while the broker restarts
 	deniesRecords := !deniesDescribe && !onGroup

@@ -23,11 +23,21 @@ func (g *gate) configAction(configs string) string {
 	return fmt.Sprintf("config: {broker1: {%s}}", configs)
 }
 
-// addQuotaException sets a default quota and a high one for the group. It returns the action that removes the latter.
-func (g *gate) addQuotaException(entityType, name, key, defaultRate string) string {
+// addQuotaException sets a default quota and a high one for each name.
+func (g *gate) addQuotaException(entityType, key, defaultRate string, names ...string) {
 	g.file.addStep(fmt.Sprintf(`quota: {%s: "<default>", %s: %s}`, entityType, key, defaultRate))
-	g.file.addStep(fmt.Sprintf("quota: {%s: %s, %s: 10000000}", entityType, name, key))
-	return fmt.Sprintf("quota: {%s: %s, %s: none}", entityType, name, key)
+	for _, action := range quotaActions(entityType, key, "10000000", names) {
+		g.file.addStep(action)
+	}
+}
+
+// quotaActions returns an action for each name, which sets its quota.
+func quotaActions(entityType, key, rate string, names []string) []string {
+	var actions []string
+	for _, name := range names {
+		actions = append(actions, fmt.Sprintf("quota: {%s: %q, %s: %s}", entityType, name, key, rate))
+	}
+	return actions
 }
 
 // drawDecoy gives three of four gates a second change that is harmless, at a place where the clients will meet it.
@@ -66,14 +76,14 @@ func (g *gate) decoys() []string {
 	if g.cause.By != "max.connections" {
 		decoys = append(decoys, g.configAction("max.connections: 1000"))
 	}
-	if g.cause.By != "max.connections.per.ip.overrides" && !g.hasException {
+	if g.cause.By != perIPOverrides && !g.hasException {
 		decoys = append(decoys, g.configAction(`max.connections.per.ip.overrides: "10.1.0.250:1"`))
 	}
-	if g.kind != "rate" && g.form == formReconnect { // its window admits ten connections for each client, but not all retries
+	if g.cause.Kind != "rate" && g.form == formReconnect { // its window admits ten connections for each client, but not all retries
 		rate := g.configAction(fmt.Sprintf("max.connection.creation.rate: %d", g.group.count+1))
 		decoys = append(decoys, rate, rate)
 	}
-	if g.kind == "acl" {
+	if slices.Contains(g.file.config, gateAuthorizer) {
 		deny := fmt.Sprintf("acls: {add: [%s]}", gatePermission{"carol", "ALL", "Topic:t"}.acl("DENY"))
 		decoys = append(decoys, deny, deny)
 	}

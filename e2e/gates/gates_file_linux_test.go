@@ -11,6 +11,7 @@ type gateFile struct {
 	name    string
 	config  []string // of broker1, which every file has
 	cluster string   // of broker1, if it has an engine
+	broker  string   // further keys of broker1
 	// isCluster adds broker2 with the same config, and an engine for both.
 	isCluster bool
 	nodes     []string // beside broker1
@@ -22,7 +23,7 @@ type gateFile struct {
 	steps     []string
 }
 
-// gateBalancerConfig is lb.cfg, which forwards the four default listeners to broker1.
+// gateBalancerConfig is lb.cfg, which forwards the four default listeners to broker1, for both address families.
 const gateBalancerConfig = `global
     maxconn 200
 defaults
@@ -31,7 +32,7 @@ defaults
     timeout client 15m
     timeout server 15m
 listen kafka
-    bind :9092-9095
+    bind :::9092-9095 v4v6
     server first broker1
 `
 
@@ -61,7 +62,7 @@ func (f *gateFile) text() string {
 			fmt.Fprintf(&text, "%s:\n%s%s\n", key, indent, strings.Join(entries, "\n"+indent))
 		}
 	}
-	broker := flowMap("kind: broker", keyIfSet("cluster", f.cluster), mapIfSet("config", f.config...))
+	broker := flowMap("kind: broker", keyIfSet("cluster", f.cluster), f.broker, mapIfSet("config", f.config...))
 	fmt.Fprintf(&text, "name: %s\n", f.name)
 	if f.isCluster {
 		fmt.Fprintf(&text, "brokers: 2\ndefaults: {broker: %s}\n", flowMap(mapIfSet("config", f.config...)))

@@ -24,6 +24,10 @@ var gateKinds = []struct {
 	{"consumer-quota", (*gate).drawConsumerQuota},
 	{"acl", (*gate).drawACL},
 	{"credential", (*gate).drawCredential},
+	{"family-acl", (*gate).drawFamilyACL},
+	{"family-lockout", (*gate).drawFamilyLockout},
+	{"family-limit", (*gate).drawFamilyLimit},
+	{"family-listener", (*gate).drawFamilyListener},
 }
 
 // gateClient is the behaviour or the app of a group.
@@ -33,6 +37,8 @@ var (
 	gateProducers = []gateClient{"produce", "java-producer", "librdkafka-producer"}
 	gateConsumers = []gateClient{"consume", "java-consumer", "librdkafka-consumer"}
 	gateClients   = slices.Concat([]gateClient{"idle", "metadata"}, gateProducers, gateConsumers)
+
+	gateListeners = []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 )
 
 func (c gateClient) isApp() bool      { return strings.Contains(string(c), "-") }
@@ -66,13 +72,16 @@ type gateGroup struct {
 	client     gateClient
 	count      int
 	listener   string
-	from       string
+	origin     string // the key from or addresses
 	to         string
 	link       string // the keys of its subnet's link
 	every      time.Duration
 	recordSize int // in bytes; of the feeder, if the group consumes
 	partitions int
 	otherKeys  []string
+
+	prefersIPv6  string // the value of java.net.preferIPv6Addresses, or ""
+	hasNATSubnet bool   // its subnet has only one address of each family
 }
 
 // gate is a healthy scenario with one change, and perhaps a harmless decoy.
@@ -87,24 +96,27 @@ type gate struct {
 	rand      *rand.Rand
 	extras    *rand.Rand // draws decoys and exceptions, and so changes no other draw
 
-	group   gateGroup
-	timeout time.Duration // of an until after the change
-	wait    time.Duration // of a for after the change
+	families gateFamilies
+	group    gateGroup
+	timeout  time.Duration // of an until after the change
+	wait     time.Duration // of a for after the change
 
 	file       gateFile
 	kind       string
+	variant    string // of the kind, if that is about one family
 	form       gateForm
 	changeStep int           // the number of the first step that makes the change
-	cause      harness.Cause // that a failure of the harmful file must name, with changeStep
+	cause      harness.Cause // that a failure of the harmful file must name
+	causeSteps int           // how many steps from changeStep on the cause may name; 0 if it names none
+
+	missesHarm     bool // the group does not use the family in which the file is wrong
+	dependsOnDraws bool // so few clients draw their family that they may leave one untried
 
 	decoy        string // the action of a harmless second change, or ""
 	hasException bool   // the change removes an exception
 }
 
-const (
-	gateAddress     = "10.1.0.7" // of a group behind NAT
-	gateFeederEvery = 100 * time.Millisecond
-)
+const gateFeederEvery = 100 * time.Millisecond
 
 // newGate generates the harmful file of a seed, or its twin. No draw may depend on which of them it is.
 func newGate(seed uint64, harmful bool) *gate {
@@ -117,8 +129,11 @@ func newGate(seed uint64, harmful bool) *gate {
 		rand:    rand.New(rand.NewPCG(seed, 0)),
 		extras:  rand.New(rand.NewPCG(seed, 1)),
 		kind:    kind.name,
+
+		causeSteps: 1,
 	}
-	g.onCluster = (seed%10 == 5 || seed%10 == 6) && kind.name != "path" // a path's second broker is on its own
+	hasOwnNodes := kind.name == "path" || kind.name == "family-listener"
+	g.onCluster = (seed%10 == 5 || seed%10 == 6) && !hasOwnNodes
 	g.file.isCluster = g.onCluster
 	g.file.name = fmt.Sprintf("gate%d-%s", seed, g.either("harm", "twin"))
 	kind.draw(g)
@@ -134,6 +149,9 @@ func (g *gate) either(harmful, harmless string) string {
 	}
 	return harmless
 }
+
+// triesChange reports whether the steps and the clients are such that the run should reach a verdict.
+func (g *gate) triesChange() bool { return g.form.triesChange() && !g.dependsOnDraws }
 
 // oneIn returns true in one of n draws.
 func (g *gate) oneIn(n int) bool { return g.rand.IntN(n) == 0 }
@@ -161,8 +179,8 @@ func (g *gate) drawGroup(clients []gateClient) {
 	g.group = gateGroup{
 		client:     harness.Pick(g.rand, clients...),
 		count:      2 + g.rand.IntN(11),
-		listener:   harness.Pick(g.rand, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"),
-		from:       "dc",
+		listener:   harness.Pick(g.rand, gateListeners...),
+		origin:     "from: dc",
 		to:         "broker1",
 		link:       harness.Pick(g.rand, "", "", "rtt: 20ms", "rtt: 80ms"),
 		every:      harness.Pick(g.rand, 200*time.Millisecond, 500*time.Millisecond),
@@ -175,6 +193,7 @@ func (g *gate) drawGroup(clients []gateClient) {
 	if g.group.client.isApp() {
 		g.group.count = 2 + g.rand.IntN(3)
 	}
+	g.drawFamilies()
 	g.timeout = 8 * time.Second
 	g.wait = 6 * time.Second
 	if g.startsJVM() {
@@ -186,13 +205,20 @@ func (g *gate) drawGroup(clients []gateClient) {
 // addClients writes the subnets, the topics and the groups, after the change has adjusted the group.
 func (g *gate) addClients() {
 	group := g.group
-	g.file.subnets = append(g.file.subnets, "dc: "+flowMap("cidr: 10.1.0.0/24", mapIfSet("link", group.link)))
+	dc := func(f gateFamily) string {
+		if group.hasNATSubnet {
+			return f.natRange
+		}
+		return f.dc
+	}
+	g.addSubnet("dc", dc, mapIfSet("link", group.link))
 	g.file.topics = append(g.file.topics, fmt.Sprintf("t: {partitions: %d}", group.partitions))
 
 	size := fmt.Sprintf("record-size: %d", group.recordSize)
 	keys := []string{
 		fmt.Sprintf("count: %d", group.count), group.client.keys(),
-		"from: " + group.from, "to: " + group.to, "listener: " + group.listener,
+		group.origin, "to: " + group.to, "listener: " + group.listener,
+		mapIfSet("properties", keyIfSet("java.net.preferIPv6Addresses", group.prefersIPv6)),
 	}
 	if group.listener != "PLAINTEXT" {
 		keys = append(keys, "user: alice")
@@ -208,7 +234,7 @@ func (g *gate) addClients() {
 	}
 	g.file.clients = []string{"orders: " + flowMap(append(keys, group.otherKeys...)...)}
 	if group.client.consumes() {
-		g.file.subnets = append(g.file.subnets, "ops: {cidr: 10.2.0.0/24}")
+		g.addSubnet("ops", func(f gateFamily) string { return f.ops })
 		g.file.clients = append(g.file.clients, "feeder: "+flowMap(g.feederKeys(), size))
 	}
 }

@@ -67,17 +67,40 @@ func (c *gateTally) String() string {
 		c.exits[0], c.exits[1], c.exits[2], c.right, c.tried, 100*c.right/max(c.tried, 1))
 }
 
+// expectedCauses returns the cause with each step that it may name.
+func (g *gate) expectedCauses() []harness.Cause {
+	if g.causeSteps == 0 {
+		return []harness.Cause{g.cause}
+	}
+	causes := slices.Repeat([]harness.Cause{g.cause}, g.causeSteps)
+	for i := range causes {
+		causes[i].Step = g.changeStep + i
+	}
+	return causes
+}
+
+// expectedExit returns the exit status of a gate that tries its change.
+func (g *gate) expectedExit() int {
+	switch {
+	case g.missesHarm:
+		return 2
+	case g.harmful:
+		return 1
+	default:
+		return 0
+	}
+}
+
 // checkCauses counts a failed harmful file that names its change first. Any other cause is wrong, and fails t. A missing
 // one does so only if there are too few seeds to check a share.
 func checkCauses(t *testing.T, g *gate, got gateResult, tally *gateTally, fewSeeds bool) {
 	t.Helper()
-	want := g.cause
-	want.Step = g.changeStep
+	want := g.expectedCauses()
 	causes := got.Steps[len(got.Steps)-1].CauseDetails
-	text := fmt.Sprintf("seed %d, run %s: causes = %+v, want %+v\n%s%s", g.seed, strings.Join(g.flags(), " "),
+	text := fmt.Sprintf("seed %d, run %s: causes = %+v, want some of %+v\n%s%s", g.seed, strings.Join(g.flags(), " "),
 		causes, want, g.file.text(), got.explanation())
 	switch {
-	case slices.ContainsFunc(causes, func(c harness.Cause) bool { return c != want }):
+	case slices.ContainsFunc(causes, func(c harness.Cause) bool { return !slices.Contains(want, c) }):
 		t.Error("wrong cause: " + text)
 	case len(causes) > 0:
 		tally.addNamed(g)
@@ -100,23 +123,36 @@ func checkGate(t *testing.T, g *gate, got gateResult, tally *gateTally, fewSeeds
 		t.Fatal(describe("unknown exit status"))
 	}
 	reachedChange := len(got.Steps) >= g.changeStep
-	right := g.harmful && got.code == 1 && reachedChange || !g.harmful && got.code == 0
-	tally.add(got.code, g.form.triesChange(), right)
+	right := got.code == g.expectedExit() && reachedChange
+	isFalseFailure := got.code == 1 && g.expectedExit() != 1
+	tally.add(got.code, g.triesChange(), right)
+	t.Logf("%s, %d of %s, %s: exit %d", g.variant, g.group.count, g.group.client, g.form, got.code)
 	if g.harmful && got.code == 1 && reachedChange {
 		checkCauses(t, g, got, tally, fewSeeds)
 	}
 	switch {
 	case g.harmful && got.code == 0:
 		t.Error(describe("false pass"))
-	case !g.harmful && got.code == 1 && fewSeeds:
+	case isFalseFailure && fewSeeds:
 		t.Error(describe("false failure"))
-	case !g.harmful && got.code == 1:
+	case isFalseFailure:
 		t.Log(describe("false failure"))
 	case !reachedChange:
 		t.Log(describe("ended before the change"))
-	case !right && g.form.triesChange():
+	case !right && g.triesChange():
 		t.Log(describe("no verdict"))
 	}
+}
+
+// countPairs returns how many seeds have a property.
+func countPairs(gates []*gate, has func(*gate) bool) int {
+	count := 0
+	for _, g := range gates {
+		if g.harmful && has(g) {
+			count++
+		}
+	}
+	return count
 }
 
 // The generator knows that a change does harm because it chose it.
@@ -149,6 +185,8 @@ func TestNoHarmfulChangePassesItsScenario(t *testing.T) {
 	}
 	t.Cleanup(func() { // after the subtests
 		t.Logf("%d seeds from %d. Harmful: %v. Twins: %v.", len(seeds), seeds[0], tallies[true], tallies[false])
+		t.Logf("%d pairs have dual-stack subnets, and %d a change about one family.",
+			countPairs(gates, (*gate).isDualStack), countPairs(gates, (*gate).isAboutFamily))
 		harmful := tallies[true]
 		t.Logf("%d of %d failed files name their change first: %d on Kafka, %d on clusters, %d with a decoy, %d exceptions.",
 			harmful.named, harmful.exits[1], harmful.onKafka, harmful.onClusters, harmful.withDecoy, harmful.withException)

@@ -9,6 +9,11 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/harness"
 )
 
+const (
+	perIPLimit     = "max.connections.per.ip"
+	perIPOverrides = perIPLimit + ".overrides"
+)
+
 // listenerConfig returns the name of a config for the group's listener alone.
 func (g *gate) listenerConfig(key string) string {
 	return "listener.name." + strings.ToLower(g.group.listener) + "." + key
@@ -23,12 +28,12 @@ func (g *gate) drawConnectionLimit() {
 	config := harness.Pick(g.rand,
 		"max.connections: "+limit,
 		g.listenerConfig("max.connections: ")+limit,
-		"max.connections.per.ip: "+limit,
-		fmt.Sprintf(`max.connections.per.ip.overrides: "%s:%s"`, gateAddress, limit),
+		perIPLimit+": "+limit,
+		perIPOverrides+": "+g.families.overrides(limit),
 	)
 	perIP := strings.Contains(config, "per.ip")
 	if perIP {
-		g.group.from = gateAddress
+		g.fillEachAddress()
 	}
 	bounds := g.healthBounds()
 	if g.form != formRestart { // which refuses and delays clients by itself
@@ -38,17 +43,35 @@ func (g *gate) drawConnectionLimit() {
 		}
 	}
 	if perIP && g.removesException() {
-		g.cause.By = "max.connections.per.ip"
-		g.file.addStep(g.configAction(fmt.Sprintf(`%[1]s: %[2]s, %[1]s.overrides: "%[3]s:100"`, g.cause.By, limit, gateAddress)))
-		g.addChange(bounds, g.configAction(g.cause.By+".overrides: "+harness.Pick(g.extras, `""`, `"10.1.0.8:100"`)))
+		g.cause.By = perIPLimit
+		g.file.addStep(g.configAction(joinEntries(perIPLimit+": "+limit, perIPOverrides+": "+g.families.overrides("100"))))
+		others := harness.Pick(g.extras, "", g.families[0].neighbour+":100")
+		g.addChange(bounds, g.configAction(fmt.Sprintf("%s: %q", perIPOverrides, others)))
 		return
 	}
 	g.addConfigChange(bounds, config)
 }
 
-// drawConnectionRate admits one connection per second. The group needs at least 20, and the file allows it at most 9 s.
+// drawConnectionRate admits one connection per second to the broker, to the listener, or from each address.
 func (g *gate) drawConnectionRate() {
 	g.drawGroup(gateClients)
+	g.prepareConnectionRate()
+	config := "max.connection.creation.rate: " + g.connectionRate()
+	switch harness.Pick(g.rand, "broker", "listener", "address") {
+	case "broker":
+		g.addConfigChange(g.connectionRateBounds(), config)
+	case "listener":
+		g.addConfigChange(g.connectionRateBounds(), g.listenerConfig(config))
+	default:
+		g.fillEachAddress()
+		g.addAddressRates(g.connectionRateBounds(), g.families)
+	}
+}
+
+func (g *gate) connectionRate() string { return g.either("1", "500") }
+
+// prepareConnectionRate makes the group need at least 20 connections, and allows it at most 9 s.
+func (g *gate) prepareConnectionRate() {
 	g.drawConnectionForm(!g.onKafka && !g.real) // their backoff after a restart could use up that time
 	g.group.count = 20
 	g.group.every = time.Second
@@ -61,23 +84,26 @@ func (g *gate) drawConnectionRate() {
 	}
 	g.timeout = g.wait
 	g.file.config = append(g.file.config, "quota.window.num: "+harness.Pick(g.rand, "2", "3")) // 11 would admit 10 at once
+	g.cause = harness.Cause{Kind: "rate", By: "connection_creation_rate"}
+}
+
+// connectionRateBounds returns the bounds that a group breaks if it has to wait for its connections.
+func (g *gate) connectionRateBounds() []gateBound {
 	bounds := g.healthBounds()
 	if g.form != formRestart {
 		bounds = append(bounds, g.latencyBound(), g.latencyBound())
 	}
-	rate := g.either("1", "500")
-	g.cause = harness.Cause{Kind: "rate", By: "connection_creation_rate"}
-	switch harness.Pick(g.rand, "broker", "listener", "address") {
-	case "broker":
-		g.addConfigChange(bounds, "max.connection.creation.rate: "+rate)
-	case "listener":
-		g.addConfigChange(bounds, g.listenerConfig("max.connection.creation.rate: ")+rate)
-	default:
-		g.group.from = gateAddress
-		quota := fmt.Sprintf("quota: {ip: %s, connection_creation_rate: %s}", gateAddress, rate)
-		if !g.group.client.consumes() && g.removesException() { // a default would limit a feeder too
-			quota = g.addQuotaException("ip", gateAddress, g.cause.By, rate)
-		}
-		g.addChange(bounds, quota)
+	return bounds
+}
+
+// addAddressRates adds a change that gives the rate to the group's addresses in these families.
+func (g *gate) addAddressRates(bounds []gateBound, limited gateFamilies) {
+	nat := func(f gateFamily) string { return f.nat }
+	actions := quotaActions("ip", g.cause.By, g.connectionRate(), limited.each(nat))
+	if !g.group.client.consumes() && g.removesException() { // a default would limit a feeder too
+		g.addQuotaException("ip", g.cause.By, g.connectionRate(), g.families.each(nat)...)
+		actions = quotaActions("ip", g.cause.By, "none", limited.each(nat))
 	}
+	g.causeSteps = len(actions)
+	g.addChange(bounds, actions...)
 }

@@ -26,7 +26,7 @@ func (g *gate) drawLostPath() {
 
 	var action string
 	failsOver := false
-	g.file.subnets = []string{"office: {cidr: 10.3.0.0/24, link: {}}"}
+	g.addSubnet("office", func(f gateFamily) string { return f.office }, "link: {}")
 	subnet := g.either("dc", "office")
 	switch fault {
 	case "cut":

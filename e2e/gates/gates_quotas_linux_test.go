@@ -40,7 +40,8 @@ func (g *gate) drawByteRate(key string, interval time.Duration) {
 	}
 	quota := fmt.Sprintf("quota: {%s, %s: %s}", harness.Pick(g.rand, entities...), key, rate)
 	if strings.Contains(quota, "{client-id") && g.removesException() {
-		quota = g.addQuotaException("client-id", "orders", key, rate)
+		g.addQuotaException("client-id", key, rate, "orders")
+		quota = fmt.Sprintf("quota: {client-id: orders, %s: none}", key)
 	}
 
 	window := 11 * time.Second

@@ -17,6 +17,7 @@ const (
 	formReconnect gateForm = "disconnect and connect"
 	formRestart   gateForm = "restart"
 	formLongWait  gateForm = "long wait"
+	formFromStart gateForm = "part of the setup"
 )
 
 // These forms leave a step out.
@@ -29,7 +30,7 @@ const (
 )
 
 func (f gateForm) triesChange() bool {
-	return f == formReconnect || f == formRestart || f == formLongWait
+	return f == formReconnect || f == formRestart || f == formLongWait || f == formFromStart
 }
 
 // gateBound holds conditions that the twin meets, and that the harmful change breaks once it is tried. A bound without
@@ -117,6 +118,19 @@ func (g *gate) boundKeys(bound gateBound) string {
 // addHealthyStart adds the step that connects all groups.
 func (g *gate) addHealthyStart() {
 	g.file.addStep("connect: "+g.allGroups(), mapIfSet("until", g.allHealthy()), "timeout: 1m")
+}
+
+// addStart adds the steps for a change that is part of the setup: all groups connect, and must meet one of the bounds.
+func (g *gate) addStart(bounds []gateBound) {
+	g.changeStep = len(g.file.steps) + 1
+	g.causeSteps = 0
+	bound := harness.Pick(g.rand, bounds...)
+	if bound.until != "" {
+		g.file.addStep("connect: "+g.allGroups(), g.boundKeys(bound))
+		return
+	}
+	g.file.addStep("connect: "+g.allGroups(), g.boundKeys(gateBound{until: g.allHealthy(), assert: bound.assert}))
+	g.file.addStep(g.boundKeys(bound))
 }
 
 // addChange adds the healthy start, a step for each action of the change, and the steps of the gate's form.

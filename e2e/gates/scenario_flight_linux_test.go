@@ -47,7 +47,7 @@ steps: [%s]
 			steps:   "{connect: [a, z], until: {connected: 2}}",
 		},
 		"a disconnect precedes the first denial": {
-			config: speedAuthorizer, acls: `{principal: "User:ANONYMOUS", operation: DESCRIBE, resource: "Topic:t"}`,
+			config: gateAuthorizer, acls: `{principal: "User:ANONYMOUS", operation: DESCRIBE, resource: "Topic:t"}`,
 			clients: "a: {count: 2, from: far" + produces + "}", code: 2,
 			steps: "{connect: a, until: {connected: 2}}, {disconnect: a}",
 		},

@@ -9,8 +9,6 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/harness"
 )
 
-const speedAuthorizer = "authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-
 // topicACL returns an ACL on the topic, for every principal that connects from the host.
 func topicACL(permission, operation, host string) string {
 	return fmt.Sprintf(`{principal: "User:*", host: %q, operation: %s, resource: "Topic:t", permission: %s}`,
@@ -19,7 +17,7 @@ func topicACL(permission, operation, host string) string {
 
 // addACLs gives the broker an authorizer with these ACLs. Everyone may use the consumer groups.
 func (c *speedCase) addACLs(acls ...string) {
-	c.file.config = append(c.file.config, speedAuthorizer)
+	c.file.config = append(c.file.config, gateAuthorizer)
 	c.file.acls = acls
 	for _, group := range c.groups() {
 		if group.client.isApp() && group.client.consumes() {

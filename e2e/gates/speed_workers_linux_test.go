@@ -20,7 +20,7 @@ const (
 func (c *speedCase) addCrowd() {
 	broker := "{kind: broker}"
 	if len(c.file.acls) > 0 {
-		broker = flowMap("kind: broker", mapIfSet("config", speedAuthorizer))
+		broker = flowMap("kind: broker", mapIfSet("config", gateAuthorizer))
 	}
 	c.file.nodes = append(c.file.nodes, "broker2: "+broker, "broker3: "+broker)
 	c.file.subnets = append(c.file.subnets, "lobby: {cidr: 10.3.0.0/22}")
