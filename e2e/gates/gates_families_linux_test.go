@@ -25,7 +25,7 @@ func (g *gate) drawHarmedFamily() gateFamily {
 	used := g.usedFamilies()
 	harmed := harness.Pick(g.rand, slices.Concat(g.families, used)...)
 	g.missesHarm = g.harmful && !slices.Contains(used, harmed)
-	g.dependsOnDraws = g.harmful && g.drawsFamily() && g.group.count < gateManyDraws
+	g.mayMissFamily = g.harmful && g.drawsFamily() && g.group.count < gateManyDraws
 	return harmed
 }
 
@@ -104,6 +104,9 @@ func (g *gate) drawFamilyLockout() {
 		setup, entries = &g.file.acls, needed[0].aclsFor("DENY", closed.each(g.drawRange()))
 		action = aclAction(entries, nil)
 		conditions = "orders.denied: 100%"
+		if !g.harmful && !client.isApp() && g.group.count == 1 {
+			g.mayMissFamily = true // one of the DENYs covers no client
+		}
 		if client.isApp() {
 			conditions = `orders.denied: "> 0", orders.` + harness.Pick(g.rand, "working", "records") + ": 0"
 		}
@@ -197,8 +200,8 @@ func (g *gate) fallbackBounds(origin string) []gateBound {
 	if g.harmful {
 		g.group.origin = fmt.Sprintf("from: %q", origin)
 	}
-	g.dependsOnDraws = !g.harmful && g.group.count < gateManyDraws // it may never try that family
-	g.timeout = time.Minute                                        // for eleven wrong draws in a row, with a backoff of up to 10 s
+	g.mayMissFamily = !g.harmful && g.group.count < gateManyDraws // it may never try that family
+	g.timeout = time.Minute                                       // for eleven wrong draws in a row, with a backoff of up to 10 s
 	return []gateBound{{until: g.allHealthy()}}
 }
 
@@ -245,6 +248,6 @@ func (g *gate) drawFamilyListener() {
 	addresses := g.families.list(func(f gateFamily) string { return strings.Trim(f.broker, "[]") })
 	g.file.broker = fmt.Sprintf("addresses: %s, listeners: %q", addresses, strings.Join(listeners, ","))
 	bounds := g.fallbackBounds(unserved.dc)
-	g.dependsOnDraws = false // no rule needs both families tried
+	g.mayMissFamily = false // no rule needs both families tried
 	g.addStart(bounds)
 }

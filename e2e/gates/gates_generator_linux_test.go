@@ -109,8 +109,8 @@ type gate struct {
 	cause      harness.Cause // that a failure of the harmful file must name
 	causeSteps int           // how many steps from changeStep on the cause may name; 0 if it names none
 
-	missesHarm     bool // the group does not use the family in which the file is wrong
-	dependsOnDraws bool // so few clients draw their family that they may leave one untried
+	missesHarm    bool // the group does not use the family in which the file is wrong
+	mayMissFamily bool // the group is so small that it may leave the rule of one family untried
 
 	decoy        string // the action of a harmless second change, or ""
 	hasException bool   // the change removes an exception
@@ -151,7 +151,7 @@ func (g *gate) either(harmful, harmless string) string {
 }
 
 // triesChange reports whether the steps and the clients are such that the run should reach a verdict.
-func (g *gate) triesChange() bool { return g.form.triesChange() && !g.dependsOnDraws }
+func (g *gate) triesChange() bool { return g.form.triesChange() && !g.mayMissFamily }
 
 // oneIn returns true in one of n draws.
 func (g *gate) oneIn(n int) bool { return g.rand.IntN(n) == 0 }

@@ -25,11 +25,11 @@ func (b *balancer) run(t *testing.T) (int, harness.ScenarioRun) {
 	harness.NeedProgram(t, "haproxy")
 	dir := t.TempDir()
 	harness.WriteFile(t, dir, "lb.cfg", fmt.Sprintf("defaults\n mode tcp\n timeout connect 1m\n timeout client %s\n"+
-		" timeout server %[1]s\nlisten kafka\n bind :9092 %s\n server b b:9092 %s\n", b.timeout, b.bind, b.server))
+		" timeout server %[1]s\nlisten kafka\n bind :::9092 v4v6 %s\n server b b:9092 %s\n", b.timeout, b.bind, b.server))
 	return harness.RunScenarios(t, harness.WriteFile(t, dir, "s.yaml", outsideLab+`nodes:
   b: {kind: broker, config: {advertised.listeners: "PLAINTEXT://lb:9092"}}
   lb: {kind: exec, cmd: [haproxy, -db, -f, lb.cfg], ports: [9092]}
-clients: {a: {count: 4, from: 10.1.0.0/24, to: lb, `+b.clients+"}}\nsteps: ["+b.steps+"]\n"))
+clients: {a: {count: 4, to: lb, `+b.clients+"}}\nsteps: ["+b.steps+"]\n"))
 }
 
 func TestABalancerIsTheCauseOfWhatItDoesToClients(t *testing.T) {

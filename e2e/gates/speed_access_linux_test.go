@@ -38,8 +38,8 @@ func (g speedGroup) operation() string {
 // drawIPv6Readers allows the topic to all IPv4 addresses, and has readers on IPv6. The twin allows them too.
 func (c *speedCase) drawIPv6Readers() {
 	c.drawSubject(gateConsumers)
-	c.subject.ipv6 = true
-	c.bystander.ipv6 = false
+	c.subject.ipv6, c.subject.isDualStack = true, false
+	c.bystander.ipv6, c.bystander.isDualStack = false, false
 	acls := []string{topicACL("ALLOW", "ALL", "0.0.0.0/0")}
 	host := harness.Pick(c.rand, "::/0", speedDC.cidr(true))
 	if !c.harmful {
@@ -53,10 +53,14 @@ func (c *speedCase) drawIPv6Readers() {
 // drawMissingAllow lets the subject only describe the topic. The twin lets it read or write.
 func (c *speedCase) drawMissingAllow() {
 	c.drawSubject(speedRecordClients)
-	c.addACLs(
-		topicACL("ALLOW", "ALL", speedOffice.cidr(c.bystander.ipv6)),
-		topicACL("ALLOW", c.either("DESCRIBE", c.subject.operation()), speedDC.cidr(c.subject.ipv6)),
-	)
+	var acls []string
+	for _, host := range c.bystander.ranges() {
+		acls = append(acls, topicACL("ALLOW", "ALL", host))
+	}
+	for _, host := range c.subject.ranges() {
+		acls = append(acls, topicACL("ALLOW", c.either("DESCRIBE", c.subject.operation()), host))
+	}
+	c.addACLs(acls...)
 	c.expectNoErrors("denied", "errors")
 	c.goals = append(c.goals, c.subject.condition("records", "> 0"))
 }
@@ -81,6 +85,7 @@ func (c *speedCase) drawNarrowDeny() {
 	c.keepsOut = true
 	c.servesSome = false
 	c.drawSubject(speedRecordClients)
+	c.subject.isDualStack = false // the DENY may be for their other family
 	guests := c.subject
 	denied := guests.condition("denied", "> 0")
 	missed := speedDC.cidr(!guests.ipv6)

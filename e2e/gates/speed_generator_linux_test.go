@@ -62,6 +62,7 @@ type speedCase struct {
 	variant speedVariant
 	kind    string
 	rand    *rand.Rand
+	stacks  *rand.Rand // draws which groups have both address families
 
 	subject   speedGroup // the group that the harm is aimed at
 	bystander speedGroup // a group in the other subnet, which is always served
@@ -91,6 +92,7 @@ func newSpeedCase(seed uint64, harmful, slowed bool) *speedCase {
 		variant:    variantOf(seed),
 		kind:       kind.name,
 		rand:       rand.New(rand.NewPCG(seed, 2)),
+		stacks:     rand.New(rand.NewPCG(seed, 3)),
 		servesSome: true,
 	}
 	c.file.name = fmt.Sprintf("speed%d-%s-%s", seed, c.either("harmful", "healthy"), c.speed())

@@ -1,6 +1,7 @@
 package gates
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,18 +30,19 @@ func (s speedSubnet) cidr(ipv6 bool) string {
 
 // speedGroup is a group of clients.
 type speedGroup struct {
-	name      string
-	client    gateClient
-	count     int
-	subnet    speedSubnet
-	ipv6      bool
-	origin    string // the key from or addresses; by default, the clients are spread over the subnet
-	listener  string
-	user      string
-	mechanism string // on SASL listeners
-	every     string
-	reconnect string // of plain clients; "" if they give up
-	otherKey  string
+	name        string
+	client      gateClient
+	count       int
+	subnet      speedSubnet
+	ipv6        bool   // the family of its range or addresses
+	isDualStack bool   // it names its subnet instead, unless it has an origin
+	origin      string // the key from or addresses; by default, the clients are spread over the subnet
+	listener    string
+	user        string
+	mechanism   string // on SASL listeners
+	every       string
+	reconnect   string // of plain clients; "" if they give up
+	otherKey    string
 }
 
 // drawGroup draws a group from the given kinds of client. Half of the groups are plain clients, except with --real.
@@ -51,16 +53,17 @@ func (c *speedCase) drawGroup(name string, subnet speedSubnet, user string, clie
 		wanted = clients
 	}
 	return speedGroup{
-		name:      name,
-		client:    harness.Pick(c.rand, wanted...),
-		count:     2 + c.rand.IntN(2),
-		subnet:    subnet,
-		ipv6:      c.oneIn(3),
-		listener:  harness.Pick(c.rand, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"),
-		user:      user,
-		mechanism: harness.Pick(c.rand, "", "", "SCRAM-SHA-256", "SCRAM-SHA-512"),
-		every:     harness.Pick(c.rand, "200ms", "300ms", "500ms"),
-		reconnect: harness.Pick(c.rand, "", "", "java", "librdkafka"),
+		name:        name,
+		client:      harness.Pick(c.rand, wanted...),
+		count:       2 + c.rand.IntN(2),
+		subnet:      subnet,
+		ipv6:        c.oneIn(3),
+		isDualStack: c.stacks.IntN(2) == 0,
+		listener:    harness.Pick(c.rand, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"),
+		user:        user,
+		mechanism:   harness.Pick(c.rand, "", "", "SCRAM-SHA-256", "SCRAM-SHA-512"),
+		every:       harness.Pick(c.rand, "200ms", "300ms", "500ms"),
+		reconnect:   harness.Pick(c.rand, "", "", "java", "librdkafka"),
 	}
 }
 
@@ -81,6 +84,14 @@ func (g speedGroup) address(host int) string {
 	return fmt.Sprint(g.subnet.ipv4Prefix, host)
 }
 
+// ranges returns those that the group's clients are spread over.
+func (g speedGroup) ranges() []string {
+	if g.isDualStack {
+		return []string{g.subnet.cidr(false), g.subnet.cidr(true)}
+	}
+	return []string{g.subnet.cidr(g.ipv6)}
+}
+
 // condition returns a condition on one of the group's metrics.
 func (g speedGroup) condition(metric string, value any) string {
 	if text, isText := value.(string); isText {
@@ -97,10 +108,11 @@ func (g speedGroup) allServed() []string {
 
 // entry returns the group as an entry of clients.
 func (g speedGroup) entry(slowed bool) string {
-	origin := g.origin
-	if origin == "" {
-		origin = fmt.Sprintf("from: %q", g.subnet.cidr(g.ipv6))
+	from := g.subnet.cidr(g.ipv6)
+	if g.isDualStack {
+		from = g.subnet.name
 	}
+	origin := cmp.Or(g.origin, fmt.Sprintf("from: %q", from))
 	keys := []string{
 		fmt.Sprintf("count: %d", g.count), g.client.keys(), origin, "to: broker1", "listener: " + g.listener,
 	}
