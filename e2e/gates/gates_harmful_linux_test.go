@@ -18,8 +18,9 @@ const (
 	gateSamplePercent  = 75  // replaces it for a sample that does not start at seed 1, which could miss it by chance
 )
 
-// The short seeds have six kinds of change, short waits, and need neither Kafka nor a library.
-var gateSeeds = harness.SeedPlan{Short: []uint64{1, 3, 14, 18, 34, 47}, Long: gateLongSeeds, Full: gateFullSeeds}
+// The short seeds have seven kinds of change and short waits. They need neither Kafka nor a library, and no client of
+// theirs draws its address family.
+var gateSeeds = harness.SeedPlan{Short: []uint64{4, 11, 18, 23, 28, 32, 52, 62}, Long: gateLongSeeds, Full: gateFullSeeds}
 
 // gateTally counts the results of the harmful files, or of the twins. mu guards all fields.
 type gateTally struct {

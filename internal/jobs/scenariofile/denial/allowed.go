@@ -11,12 +11,12 @@ import (
 )
 
 // ExplainAllowed says what allows the clients that have all the permissions that they need after a step. Each result is
-// a denial that did not happen. It leaves out requests that the steps' revocations were not aimed at.
+// a denial that did not happen. It leaves out requests that nobody has tried to deny.
 func ExplainAllowed(p *plan.Plan, last *plan.Step, requests []Request) []Denial {
 	h := newHistory(p, last)
 	var reasons []reason
 	allowed := map[reason][]Request{}
-	for _, r := range h.onlyRevoked(h.withoutDeniedClients(requests)) {
+	for _, r := range h.onlyTargeted(h.withoutDeniedClients(requests)) {
 		why := reason{Query: r.Query}
 		why.Client = netip.Addr{}
 		if deciding := h.decide(last.Number, r).Deciding; deciding != nil {
@@ -52,17 +52,23 @@ func (h *history) withoutDeniedClients(requests []Request) []Request {
 	})
 }
 
-// onlyRevoked returns the requests with the principal and the resource type of a revocation, if a step has one.
-func (h *history) onlyRevoked(requests []Request) []Request {
+// onlyTargeted returns the requests that a DENY covers in their group's other address family. Of a group without such a
+// DENY, it returns those with the principal and the resource type of a revocation, if a step has one.
+func (h *history) onlyTargeted(requests []Request) []Request {
 	var revocations []acl.Binding
 	for i := range h.last.Number {
 		revocations = append(revocations, h.plan.Steps[i].Revocations()...)
 	}
-	if len(revocations) == 0 {
-		return requests
+	bypassesDeny := func(r Request) bool { return h.familyGap(r, acl.Deny) != "" }
+	hasBypass := map[string]bool{} // by group
+	for _, r := range requests {
+		hasBypass[r.Group] = hasBypass[r.Group] || bypassesDeny(r)
 	}
 	return slices.DeleteFunc(slices.Clone(requests), func(r Request) bool {
-		return !slices.ContainsFunc(revocations, func(b acl.Binding) bool {
+		if hasBypass[r.Group] {
+			return !bypassesDeny(r)
+		}
+		return len(revocations) > 0 && !slices.ContainsFunc(revocations, func(b acl.Binding) bool {
 			return b.Type == r.Type && (b.Principal == r.Principal || b.Principal == acl.Everybody)
 		})
 	})

@@ -87,10 +87,14 @@ type history struct {
 	setups map[setupKey]*setup
 	// principals has a group's principal before and after a step.
 	principals map[principalKey][2]string
+	// gaps has, for a request without its address, the ACL that covers one family after the last step; zero for none.
+	gaps map[Request]dualstack.Gap
 }
 
 func newHistory(p *plan.Plan, last *plan.Step) *history {
-	return &history{plan: p, last: last, setups: map[setupKey]*setup{}, principals: map[principalKey][2]string{}}
+	return &history{
+		plan: p, last: last, setups: map[setupKey]*setup{}, principals: map[principalKey][2]string{}, gaps: map[Request]dualstack.Gap{},
+	}
 }
 
 type principalKey struct {
@@ -219,12 +223,16 @@ func (h *history) familyGap(r Request, permission acl.Permission) string {
 	if r.Group == "" {
 		return ""
 	}
-	g := dualstack.GroupOf(h.plan, h.plan.Group(r.Group))
-	if g == nil {
-		return ""
+	key := r
+	key.Client = netip.Addr{}
+	gap, known := h.gaps[key]
+	if !known {
+		if g := dualstack.GroupOf(h.plan, h.plan.Group(r.Group)); g != nil {
+			gap, _ = g.ACLGap(h.setupAfter(h.last.Number, r.Broker).authorizer().Reason, r.Principal, []acl.Query{r.Query})
+		}
+		h.gaps[key] = gap
 	}
-	gap, found := g.ACLGap(h.setupAfter(h.last.Number, r.Broker).authorizer().Reason, r.Principal, []acl.Query{r.Query})
-	if !found || !gap.IsWhole || gap.Restricts != (permission == acl.Deny) || gap.Missing.Addr().Is6() != r.Client.Is6() {
+	if !gap.IsWhole || gap.Restricts != (permission == acl.Deny) || gap.Missing.Addr().Is6() != r.Client.Is6() {
 		return ""
 	}
 	return gap.String()
