@@ -219,19 +219,21 @@ func (g *gate) drawFamilyQuota() {
 	g.addAddressRates(bounds, limited)
 }
 
-// drawFamilyListener binds the group's listener to the broker's address in a family that the group does not use alone.
-// The twin serves all that the group needs.
+// drawFamilyListener binds the group's listener to the broker's address of one family. The twin serves the one that Java
+// uses, or both for clients without an application.
 func (g *gate) drawFamilyListener() {
 	g.drawGroup(gateClients)
 	g.drawSmallOrLargeCount()
 	g.form = formFromStart
 	g.cause = harness.Cause{Kind: "address", By: "listeners"}
-	used := g.usedFamilies()
-	unserved := harness.Pick(g.rand, used...)
+	unserved := g.usedFamilies()[0] // Java never needs its other family
+	if !g.group.client.isJava() {
+		unserved = g.drawHarmedFamily()
+	}
 	host := unserved.other().broker
 	switch {
 	case g.harmful || g.drawsFamily():
-	case len(used) == 1:
+	case g.group.client.isJava():
 		host = unserved.broker
 	default:
 		host = ""
