@@ -46,7 +46,9 @@ func applicationCases() []dualStackCase {
 		{name: "librdkafka with an ALLOW for each", config: withAuthorizer, acls: both, group: librdkafka, step: allWork},
 		{
 			"librdkafka gets around a DENY", withAuthorizer, deniesIPv4, librdkafka,
-			"until: {responses: '>= 60'}, timeout: 2m, assert: {denied: 100%}", 1, harness.Cause{Kind: "allow", By: denied.By}, dualIPv6,
+			"until: {responses: '>= 60'}, timeout: 2m, assert: {denied: 100%}", 1,
+			harness.Cause{Kind: "allow", By: denied.By},
+			dualIPv6,
 		},
 		{name: "librdkafka falls back to IPv4", config: servesOnlyIPv4, group: "count: 2, app: librdkafka-producer", step: allWork},
 		{name: "Java leaves IPv6 untried", config: withAuthorizer, acls: onlyIPv4, group: java, step: allWork, exit: 2, missing: dualIPv6},
@@ -95,11 +97,15 @@ func TestAGroupOfADualStackSubnetIsJudgedInBothFamilies(t *testing.T) {
 		{name: "one client at a listener for IPv4", config: servesOnlyIPv4, group: producers + "1", step: noneDenied, exit: 2, missing: dualIPv6},
 		{
 			"records get around a DENY", withAuthorizer, aliceACL("ALLOW", "*") + aliceACL("DENY", dualIPv4), producers + "2",
-			"until: {responses: '>= 60'}, timeout: 2m, assert: {records: 0}", 1, harness.Cause{Kind: "allow", By: "WRITE TOPIC:t"}, dualIPv6,
+			"until: {responses: '>= 60'}, timeout: 2m, assert: {records: 0}", 1,
+			harness.Cause{Kind: "allow", By: "WRITE TOPIC:t"},
+			dualIPv6,
 		},
 		{
 			"clients cannot fall back", servesOnlyIPv4, "", producers + "2", "until: {refused: 1}, timeout: 2m, assert: {connected: 2}",
-			1, harness.Cause{Kind: "address", By: "listeners"}, "fd00:9::10",
+			1,
+			harness.Cause{Kind: "address", By: "listeners"},
+			"fd00:9::10",
 		},
 		{
 			name: "Java is blocked only in IPv4", config: blocksFirst, group: "count: 1, app: java-producer",
@@ -107,11 +113,15 @@ func TestAGroupOfADualStackSubnetIsJudgedInBothFamilies(t *testing.T) {
 		},
 		{
 			"librdkafka gets around an override", blocksFirst, "", "count: 1, app: librdkafka-producer",
-			"until: {responses: '> 0'}, timeout: 5m, assert: {records: 0}", 1, harness.Cause{Kind: "room", By: "max.connections.per.ip.overrides"}, dualIPv6,
+			"until: {responses: '> 0'}, timeout: 5m, assert: {records: 0}", 1,
+			harness.Cause{Kind: "room", By: "max.connections.per.ip.overrides"},
+			dualIPv6,
 		},
 		{
 			"an override admits only IPv4", allowsFirst, "", producers + "2", "until: {refused: 1}, timeout: 2m, assert: {connected: 2}",
-			1, harness.Cause{Kind: "limit", By: "max.connections.per.ip"}, dualIPv6,
+			1,
+			harness.Cause{Kind: "limit", By: "max.connections.per.ip"},
+			dualIPv6,
 		},
 		{
 			name: "an application holds a per-IP limit twice", config: "max.connections.per.ip: 1",

@@ -3,7 +3,7 @@ package cidr
 import "net/netip"
 
 // Families is a set of address families. The zero value is empty.
-type Families struct{ IPv4, IPv6 bool }
+type Families struct{ IPv4, IPv6 bool } //nolint:recvcheck // the results of functions are asked too
 
 // Add adds the family of an address. It ignores an invalid address.
 func (f *Families) Add(a netip.Addr) { f.AddAll(Families{IPv4: a.Is4(), IPv6: a.Is6()}) }

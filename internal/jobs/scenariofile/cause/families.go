@@ -41,6 +41,14 @@ func bypassedAddressLimits(e *Evidence) []verdict.Finding {
 	return found
 }
 
+// missingOverrideSentence is [Evidence.missingExceptionSentence] for a reached limit, if that is max.connections.per.ip.
+func (e *Evidence) missingOverrideSentence(l *reachedLimit, harmed verdict.Groups) string {
+	if l.key != kafkalimits.MaxPerIP {
+		return ""
+	}
+	return e.missingExceptionSentence(harmed, l.broker, kafkalimits.PerIPOverrides)
+}
+
 // missingExceptionSentence names a higher limit that would have admitted harmed clients in their other family, or returns "".
 func (e *Evidence) missingExceptionSentence(harmed verdict.Groups, broker, key string) string {
 	var gap dualstack.Gap

@@ -103,10 +103,7 @@ func (e *Evidence) limitFinding(same []reachedLimit) verdict.Finding {
 		what = describeHarm(l, harmed) + ": " + what
 	}
 	place := placeSentence(e.State.Node(l.broker).Place(l.key))
-	exception := ""
-	if l.key == kafkalimits.MaxPerIP {
-		exception = e.missingExceptionSentence(harmed, l.broker, kafkalimits.PerIPOverrides)
-	}
+	exception := e.missingOverrideSentence(l, harmed)
 	f := newFinding(l.kind, l.key, harmed, l.since, what, demand, e.holderSentence(l, users, harmed), l.origin, place, exception)
 	for i := range same {
 		f.Brokers = append(f.Brokers, same[i].broker)

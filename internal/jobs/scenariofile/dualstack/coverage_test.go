@@ -2,6 +2,7 @@ package dualstack
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/internal/base/cidr"
@@ -82,13 +83,14 @@ func TestOnlyARuleThatTreatsTheFamiliesDifferentlyIsAGap(t *testing.T) {
 		allow("*") + aclStep("DENY", ipv4, "READ"): "",
 	} {
 		c := coverageOf(t, changes, Use{Dialled: cidr.Families{IPv4: true}})
-		got := ""
+		var gaps []string
 		for _, trial := range c.trials["a"] {
 			if trial.Restricts {
-				got += "restricts, and "
+				gaps = append(gaps, "restricts")
 			}
-			got += "misses " + trial.Missing.String()
+			gaps = append(gaps, "misses "+trial.Missing.String())
 		}
+		got := strings.Join(gaps, ", and ")
 		if got != want || len(c.Unchecked()) != len(c.trials["a"]) {
 			t.Errorf("%s: gap = %q with %d unchecked, want %q", changes, got, len(c.Unchecked()), want)
 		}

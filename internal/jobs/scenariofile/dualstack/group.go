@@ -72,14 +72,16 @@ func (g *Group) sources(origins []topology.Origin, isOfFamily func(netip.Addr) b
 // differing returns a pair whose addresses get different values. It prefers one that lacks a client.
 func differing[V comparable](g *Group, valueOf func(netip.Addr) V) (_ pair, found bool) {
 	var first pair
-	for _, p := range g.pairs {
-		if found && !p.lacksClient() || valueOf(p.ipv4.address) == valueOf(p.ipv6.address) {
+	for i := range g.pairs {
+		p := &g.pairs[i]
+		isWorthComparing := !found || p.lacksClient()
+		if !isWorthComparing || valueOf(p.ipv4.address) == valueOf(p.ipv6.address) {
 			continue
 		}
 		if p.lacksClient() {
-			return p, true
+			return *p, true
 		}
-		first, found = p, true
+		first, found = *p, true
 	}
 	return first, found
 }
