@@ -44,9 +44,9 @@ type gateFamilies []gateFamily
 
 // each returns a value for each family.
 func (all gateFamilies) each(valueOf func(gateFamily) string) []string {
-	var values []string
-	for _, f := range all {
-		values = append(values, valueOf(f))
+	values := make([]string, len(all))
+	for i := range all {
+		values[i] = valueOf(all[i])
 	}
 	return values
 }
