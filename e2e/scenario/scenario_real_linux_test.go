@@ -150,3 +150,26 @@ func TestARealGroupEndsWithItsRunnerAndLabDownRemovesTheRest(t *testing.T) {
 		}
 	}
 }
+
+// A fetch of three partitions leaves three errors, which the consumer's next polls throw one by one.
+func TestARealJavaConsumerCountsNoDenialFromBeforeARepair(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka and a JVM")
+	t.Parallel()
+	harness.NeedRealLibraries(t)
+	harness.HoldJVMSlot(t)
+	const deny = `[{principal: "User:*", permission: DENY, operation: ALL, resource: "Topic:*"}]`
+	file := harness.WriteFile(t, t.TempDir(), "s.yaml", `name: repair
+nodes: {b: {kind: kafka, config: {`+withAuthorizer+`}}}
+subnets: {dc: {cidr: 10.1.0.0/24}}
+topics: {t: {partitions: 3}}
+acls: [{principal: "User:*", operation: ALL, resource: "Topic:*"}, {principal: "User:*", operation: ALL, resource: "Group:*"}]
+clients: {a: {count: 3, app: java-consumer, topic: t, every: 2s, properties: {metadata.max.age.ms: 1000}}}
+steps:
+  - {connect: a, until: {working: 3}, timeout: 2m}
+  - {acls: {add: `+deny+`}, for: 7s, assert: {denied: 100%}}
+  - {acls: {remove: `+deny+`}, for: 4s, assert: {denied: 0}}
+  - {disconnect: a}
+  - {connect: a, until: {working: 3}, timeout: 2m}
+`)
+	expectReal(t, 0, []string{"PASSED"}, file)
+}

@@ -286,11 +286,11 @@ public class App {
                     emit("records", id, lastFetch, records);
                 }
             } catch (KafkaException e) {
-                // A fetch and a metadata request from before a pause can each leave an error for after it.
+                // A metadata request and each partition of a fetch from before a pause can leave an error for after it.
                 long sent = began - paused < TimeUnit.MILLISECONDS.toNanos(2 * PAUSE_MS) ? paused : began;
                 emit("failed", id, sent, "*");
                 ended(sent, e);
-                if (errors++ % 2 == 0) {
+                if (errors++ % (partitions + 1) == 0) {
                     paused = began;
                     Thread.sleep(PAUSE_MS);
                 }
