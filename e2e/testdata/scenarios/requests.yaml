@@ -17,10 +17,16 @@ steps:
   - connect: [writers, readers]
     until: {connected: 8, writers.records: ">= 8", readers.records: ">= 8"}
     assert: {errors: 0, dropped: 0, refused: 0}
-  - acls: {add: [{principal: "User:alice", host: 10.1.0.0/24, operation: WRITE, permission: DENY, resource: "Topic:orders"}]}
+  - acls:
+      add:
+        - {principal: "User:alice", host: 10.1.0.0/24, operation: WRITE, permission: DENY, resource: "Topic:orders"}
+        - {principal: "User:alice", host: "fd00:1::/64", operation: WRITE, permission: DENY, resource: "Topic:orders"}
     until: {writers.denied: ">= 8", readers.responses: "> 0"}
     assert: {writers.records: 0, readers.denied: 0, connected: 8}
-  - acls: {remove: [{principal: "User:alice", host: 10.1.0.0/24, operation: WRITE, permission: DENY, resource: "Topic:orders"}]}
+  - acls:
+      remove:
+        - {principal: "User:alice", host: 10.1.0.0/24, operation: WRITE, permission: DENY, resource: "Topic:orders"}
+        - {principal: "User:alice", host: "fd00:1::/64", operation: WRITE, permission: DENY, resource: "Topic:orders"}
     until: {writers.records: ">= 8"}
     assert: {denied: 0}
   - quota: {ip: "<default>", connection_creation_rate: 1000}
