@@ -15,7 +15,12 @@ func (f *Families) AddAll(other Families) {
 }
 
 // Has reports whether the set has the family of an address.
-func (f Families) Has(a netip.Addr) bool { return f.IPv4 && a.Is4() || f.IPv6 && a.Is6() }
+func (f Families) Has(a netip.Addr) bool {
+	if a.Is6() {
+		return f.IPv6
+	}
+	return f.IPv4 && a.Is4()
+}
 
 // Both reports whether the set has IPv4 and IPv6.
 func (f Families) Both() bool { return f.IPv4 && f.IPv6 }

@@ -118,9 +118,11 @@ func (c *Coverage) findGaps(g *Group, state *plan.State) []Gap {
 		}
 		add(g.listenerGap(own))
 	}
+	mayMissBroker := g.App == nil && g.Count < g.enoughClients()
 	for i := range gaps {
-		isOfSomeBrokers := brokersWith[gaps[i]] < len(brokers)
-		gaps[i].lacksClient = gaps[i].lacksClient || isOfSomeBrokers && g.App == nil && g.Count < g.enoughClients()
+		if isOfSomeBrokers := brokersWith[gaps[i]] < len(brokers); isOfSomeBrokers && mayMissBroker {
+			gaps[i].lacksClient = true
+		}
 	}
 	if !served.Both() {
 		return gaps

@@ -26,12 +26,16 @@ func (s *Set) familiesOf(l serverconfig.Listener) []family {
 	servesIPv4, _ := serverconfig.Families(l.Host, false)
 	_, servesIPv6 := serverconfig.Families(l.Host, s.file.IsIPv4Only())
 	advertised := s.advertisedAddress(l)
+	cannotBind := isIPv6(l.Host) && !servesIPv6 // the plan refuses its IPv6 groups, and names the JVM's option
+	sendsToIPv6 := servesIPv6 && advertised.Is6()
+	isUsableInBoth := servesIPv6 && !advertised.IsValid()
+	namesIPv6 := isIPv6(l.Host) || s.asksForIPv6(l)
 	switch {
-	case !servesIPv4, isIPv6(l.Host) && !servesIPv6, servesIPv6 && advertised.Is6():
+	case !servesIPv4, cannotBind, sendsToIPv6:
 		return []family{ipv6}
 	case sharesPort(s.config, l):
 		return []family{ipv4}
-	case servesIPv6 && !advertised.IsValid() && (isIPv6(l.Host) || s.asksForIPv6(l)):
+	case isUsableInBoth && namesIPv6:
 		return []family{ipv4, ipv6}
 	}
 	return []family{anyFamily}

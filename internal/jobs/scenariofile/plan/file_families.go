@@ -53,7 +53,10 @@ func (p *Plan) checkFileFamilies() error {
 		dialled := dialledFamilies(c)
 		for _, to := range c.To {
 			only, isLimited := usableByFile(p.File.NodeNamed(to.Node), c.Listener.Name)
-			dialsOther := only.isIPv6 && dialled.IPv4 || !only.isIPv6 && dialled.IPv6
+			dialsOther := dialled.IPv6
+			if only.isIPv6 {
+				dialsOther = dialled.IPv4
+			}
 			if isLimited && dialsOther {
 				problems = append(problems, fmt.Errorf("%s: group %s uses %s, in which it could not use listener %s of the real %s, "+
 					"whose config-file %s: change that, or give the group an %s range under from",

@@ -136,8 +136,8 @@ func (f *Failure) SelectCauses(found []Finding) (causes, others []Cause) {
 		return finding.Kind == CauseMemory || finding.FailsStep || slices.ContainsFunc(f.Checks, explainsCheck)
 	}
 	isWeak := func(finding *Finding) bool {
-		return finding.IsWeak || finding.mayFollowFromRetries(found) || finding.countsRetriesOfOthers(found) ||
-			finding.isBypassed(found)
+		followsFromOther := finding.mayFollowFromRetries(found) || finding.countsRetriesOfOthers(found)
+		return finding.IsWeak || followsFromOther || finding.isBypassed(found)
 	}
 	hasStrong := false
 	highestRank := math.MinInt
