@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -86,6 +87,26 @@ func TestDualStackTakesBothFamiliesAndShowsIPv4AsIPv4(t *testing.T) {
 	}
 }
 
+// reserveInBothFamilies is [testenv.FreePort] for all addresses. The kernel may give a port that is taken in only one
+// family to another program, which would then answer in the other.
+func reserveInBothFamilies(t *testing.T) int {
+	t.Helper()
+	socket, err := syscall.Socket(syscall.AF_INET6, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = syscall.Close(socket) })
+	err = errors.Join(
+		syscall.SetsockoptInt(socket, syscall.IPPROTO_IPV6, syscall.IPV6_V6ONLY, 0),
+		syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1),
+		syscall.Bind(socket, &syscall.SockaddrInet6{}))
+	bound, errName := syscall.Getsockname(socket)
+	if err != nil || errName != nil {
+		t.Fatal(err, errName)
+	}
+	return bound.(*syscall.SockaddrInet6).Port
+}
+
 func TestAListenerServesTheFamiliesThatAJVMWould(t *testing.T) {
 	skipWithoutIPv6(t)
 	for _, c := range []struct {
@@ -100,7 +121,8 @@ func TestAListenerServesTheFamiliesThatAJVMWould(t *testing.T) {
 		{"127.0.0.1", false, []string{"127.0.0.1"}},
 		{"::1", false, []string{"::1"}},
 	} {
-		s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext, Host: c.host, IPv4Only: c.ipv4Only})
+		port := reserveInBothFamilies(t)
+		s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext, Host: c.host, Port: port, IPv4Only: c.ipv4Only})
 		var reached []string
 		for _, address := range []string{"127.0.0.1", "::1"} {
 			if conn, err := net.Dial("tcp", net.JoinHostPort(address, strconv.Itoa(int(s.addr.Port())))); err == nil {
