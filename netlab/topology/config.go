@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/base/relpath"
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
@@ -69,7 +69,7 @@ func (r *resolver) readConfigFile(fileNode FileNode, node *Node) error {
 	if err != nil {
 		return err
 	}
-	if texttable.IsUTF16(content) {
+	if textfile.IsUTF16(content) {
 		var line int
 		if content, line, err = decodeText(content); err != nil {
 			return fmt.Errorf("%s:%d: %w", name, line, err)

@@ -17,8 +17,8 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/parser"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
 // Limits that keep a hostile file from using excessive CPU time or memory.
@@ -52,9 +52,9 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("read lab file: %w", err)
 	}
 	defer file.Close() //nolint:errcheck // the file is only read
-	text, err := texttable.ReadAll(file, maxEncodedBytes)
+	text, err := textfile.ReadAll(file, maxEncodedBytes)
 	switch {
-	case errors.Is(err, texttable.ErrTooLarge):
+	case errors.Is(err, textfile.ErrTooLarge):
 		message := fmt.Sprintf("is more than %d bytes long: a lab file has at most %d", maxEncodedBytes, maxFileBytes)
 		return nil, InvalidError{{path, 1, 1, message}}
 	case err != nil:

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 )
 
 // Limits of one JSON-lines file.
@@ -69,14 +69,14 @@ func readJSONLines[T any](
 	lineResolver := &resolver{reporter: &reporter{file: path, positions: map[string]textPosition{}}}
 	in := bufio.NewReader(file)
 	start, _ := in.Peek(2) // If Peek fails, the scanner gets the error when it reads.
-	isUTF16 := texttable.IsUTF16(start)
-	lines := bufio.NewScanner(texttable.NewReader(in))
+	isUTF16 := textfile.IsUTF16(start)
+	lines := bufio.NewScanner(textfile.NewReader(in))
 	lines.Buffer(nil, maxLineBytes)
-	options := json.JoinOptions(texttable.JSONOptions(), json.RejectUnknownMembers(true))
+	options := json.JoinOptions(textfile.JSONOptions(), json.RejectUnknownMembers(true))
 	line, entries := 1, 0
 	for ; lines.Scan() && len(lineResolver.problems) <= maxProblems; line++ {
 		lineResolver.positions[""] = textPosition{line, 1}
-		text, notText := texttable.DecodeChecking(lines.Bytes(), isUTF16) // line by line, because the file can be very large
+		text, notText := textfile.DecodeChecking(lines.Bytes(), isUTF16) // line by line, because the file can be very large
 		if notText != nil {
 			lineResolver.errorAt("", "%v", notText)
 			break
@@ -92,7 +92,7 @@ func readJSONLines[T any](
 		}
 		var value T
 		if err := json.Unmarshal(text, &value, options); err != nil {
-			_, mistake := texttable.JSONMistake(text, err)
+			_, mistake := textfile.JSONMistake(text, err)
 			lineResolver.errorAt("", "%v: want one JSON object per line", mistake)
 			continue
 		}

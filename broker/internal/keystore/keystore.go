@@ -15,7 +15,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 )
 
 // Store holds the properties of one key store or trust store. The zero value means that no store is configured.
@@ -218,8 +218,8 @@ func ReadFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = file.Close() }()
-	content, err := texttable.ReadAll(file, maxFileSize)
-	if errors.Is(err, texttable.ErrTooLarge) {
+	content, err := textfile.ReadAll(file, maxFileSize)
+	if errors.Is(err, textfile.ErrTooLarge) {
 		err = fmt.Errorf("%w for a key store or trust store (allowed: up to %d MiB)", err, maxFileSize>>20)
 		return nil, &os.PathError{Op: "read", Path: path, Err: err}
 	}

@@ -4,9 +4,6 @@
 // [Find] locates the header by the column names that the caller expects. Below the header, only borders and blank rows
 // are skipped. A CSV row counts as blank if the expected columns are empty. It is an error if a row cannot be split
 // into the header's columns, or was truncated by a terminal.
-//
-// [ReadText] reads and decodes a text file. Callers that need other limits or messages use its steps directly:
-// [ReadAll], [UTF8] and [Check].
 package texttable
 
 import (

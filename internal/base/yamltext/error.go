@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 )
 
 // Error is a mistake in a YAML text.
@@ -32,7 +32,7 @@ func NewError(text []byte, err error) *Error {
 	isOpenQuote := strings.HasSuffix(refusal.ContextMsg, "quoted scalar") && startsWith("found unexpected")
 	switch {
 	case refusal.Stage == yaml.ReaderStage: // its marks have only a byte offset
-		e.Line = texttable.LineAt(text, refusal.Mark.Index)
+		e.Line = textfile.LineAt(text, refusal.Mark.Index)
 	case startsWith("unknown anchor"): // the message quotes the value, which may be a password
 		e.Reason = "a value that starts with * names no anchor: put it in quotes"
 	case isOpenQuote, startsWith(missingColon):

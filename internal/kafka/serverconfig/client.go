@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
@@ -27,7 +27,7 @@ var (
 // KAFKA_* variables, which may refer to this process's. The keys keep their names. An empty file has no settings; a file of
 // another kind is an error.
 func ParseClient(name string, content []byte) (*File, error) {
-	text := texttable.Text(content)
+	text := textfile.Text(content)
 	switch {
 	case isEnvironmentFile(text, clientKey.MatchString):
 		return parseClientEnvironment(name, text)

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
@@ -117,7 +117,7 @@ func parseAnyFormat(name string, content []byte, o Options) (*File, error) {
 	if o.ServiceFlag == "" {
 		o.ServiceFlag = "--service"
 	}
-	text := texttable.Text(content)
+	text := textfile.Text(content)
 	if !strings.Contains(text, "\n```") {
 		if f, err := parseStrimzi(name, text, o); f != nil || err != nil {
 			return f, err
@@ -144,7 +144,7 @@ func parseAnyFormat(name string, content []byte, o Options) (*File, error) {
 // IsBrokerFile tells whether a file is a broker's configuration with listeners or access settings, though [Load] may refuse it.
 // It parses only a file that mentions such a setting.
 func IsBrokerFile(name string, content []byte, check func(string) error) bool {
-	text := strings.ReplaceAll(strings.ToLower(texttable.Text(content)), "_", ".")
+	text := strings.ReplaceAll(strings.ToLower(textfile.Text(content)), "_", ".")
 	if !slices.ContainsFunc(accessKeys(), func(key string) bool { return strings.Contains(text, key) }) {
 		return false
 	}

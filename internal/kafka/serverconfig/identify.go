@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
@@ -51,7 +51,7 @@ type sample struct {
 }
 
 func newSample(file *javaprops.File, content []byte) *sample {
-	s := &sample{content: texttable.UTF8(content), values: map[string]string{}}
+	s := &sample{content: textfile.UTF8(content), values: map[string]string{}}
 	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(s.content)), "\n")
 	indent := func(line string) int { return len(line) - len(strings.TrimLeft(line, " \t")) }
 	var firstLines strings.Builder

@@ -17,8 +17,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
 const (
@@ -218,7 +218,7 @@ func linesOf(in io.Reader) (lines *bufio.Scanner, err error) {
 	if err != nil {
 		return nil, err
 	}
-	lines = bufio.NewScanner(texttable.NewReader(in))
+	lines = bufio.NewScanner(textfile.NewReader(in))
 	lines.Buffer(make([]byte, bufferSize), MaxLine)
 	return lines, nil
 }

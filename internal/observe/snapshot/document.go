@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 )
 
@@ -109,7 +109,7 @@ func (p *parser) document() (*document, error) {
 	if rest[0] != '{' {
 		return nil, p.at(0, fmt.Errorf("not a snapshot: want a JSON object, found other text: %s, without its standard error", source))
 	}
-	p.decoder = jsontext.NewDecoder(bytes.NewBuffer(rest), texttable.JSONOptions())
+	p.decoder = jsontext.NewDecoder(bytes.NewBuffer(rest), textfile.JSONOptions())
 	d := &document{name: fmt.Sprintf("%s:%d", p.name, p.line+1)}
 	if err := p.members(d); err != nil {
 		return nil, err
@@ -202,11 +202,11 @@ func (p *parser) rows(d *document, offset int64) error {
 // invalid describes an error of the decoder in the current document.
 func (p *parser) invalid(err error) error {
 	text := p.text[p.start:]
-	offset, mistake := texttable.JSONMistake(text, err)
+	offset, mistake := textfile.JSONMistake(text, err)
 	if _, isWrongValue := errors.AsType[*json.SemanticError](err); isWrongValue {
 		mistake = fmt.Errorf("%w: %s", mistake, source)
 	} else if errors.Is(err, jsontext.ErrDuplicateName) && p.decoder.StackDepth() == 1 {
 		mistake = fmt.Errorf("%w: put the documents one after another, each in its own braces", mistake)
 	}
-	return fmt.Errorf("%s:%d: %w", p.name, p.line+texttable.LineAt(text, offset), mistake)
+	return fmt.Errorf("%s:%d: %w", p.name, p.line+textfile.LineAt(text, offset), mistake)
 }

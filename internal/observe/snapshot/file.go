@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 )
 
 // MaxBytes is the size of the largest file.
@@ -50,14 +50,14 @@ func readFile(path string, stdin io.Reader) ([]*document, error) {
 
 // readText returns a file as UTF-8. It converts UTF-16, which Windows PowerShell writes.
 func readText(name string, in io.Reader) ([]byte, error) {
-	content, err := texttable.ReadAll(in, MaxBytes)
-	if errors.Is(err, texttable.ErrTooLarge) {
+	content, err := textfile.ReadAll(in, MaxBytes)
+	if errors.Is(err, textfile.ErrTooLarge) {
 		return nil, fmt.Errorf("%s: the snapshot is larger than the limit of %d MiB: save one file per broker (--node)", name, MaxBytes>>20)
 	} else if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
 	// The JSON decoder would change an invalid name without an error. A client ID may contain U+FFFD.
-	text, notText := texttable.DecodeChecking(content, false)
+	text, notText := textfile.DecodeChecking(content, false)
 	if notText != nil {
 		return nil, fmt.Errorf("%s:%d: the line is not UTF-8 text: uncompress the snapshot, or save it as UTF-8", name, notText.Line)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/base/texttable"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
@@ -24,7 +25,7 @@ const wantHeader = "the header is principal,host,operation,resourceType,resource
 // ReadBatch reads a table of requests. listener applies to the rows that name none. It returns the rows that can be
 // answered, and an error that joins the problems of the others, each with its line.
 func (e *Explainer) ReadBatch(in io.Reader, name, listener string) ([]Query, error) {
-	text, err := texttable.ReadText(in, name, aclfile.MaxBytes)
+	text, err := textfile.ReadText(in, name, aclfile.MaxBytes)
 	if err != nil {
 		return nil, err
 	}

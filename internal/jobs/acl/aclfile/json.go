@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 )
 
 // jsonRow is one ACL in the format jsonl.
@@ -91,7 +91,7 @@ func (e *syntaxError) Unwrap() error { return e.err }
 // newSyntaxError returns the first mistake of a text that a JSON decoder has refused. The start parameter is the offset
 // of the text in the file.
 func newSyntaxError(text []byte, start int, refusal error) *syntaxError {
-	offset, err := texttable.JSONMistake(text, refusal)
+	offset, err := textfile.JSONMistake(text, refusal)
 	return &syntaxError{start + offset, err}
 }
 
@@ -110,7 +110,7 @@ func forEachMember(text []byte, start int, visit func(string, []byte, int)) *syn
 // forEachChild implements [forEachElement] and [forEachMember]. The text must be a single JSON value that starts with
 // the given opening bracket. For the elements of an array, the key passed to visit is "".
 func forEachChild(text []byte, start int, opening jsontext.Kind, visit func(string, []byte, int)) *syntaxError {
-	decoder := jsontext.NewDecoder(bytes.NewBuffer(text), texttable.JSONOptions()) // it reads a Buffer in place
+	decoder := jsontext.NewDecoder(bytes.NewBuffer(text), textfile.JSONOptions()) // it reads a Buffer in place
 	token, err := decoder.ReadToken()
 	if err != nil {
 		return newSyntaxError(text, start, err)

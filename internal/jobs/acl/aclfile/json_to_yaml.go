@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 )
 
 // forEachJSONDocument is [yamlReader.forEachDocument] for a series of JSON values. It avoids the YAML parser, which is
@@ -50,7 +50,7 @@ func (y *yamlReader) forEachJSONDocument(text []byte, f func(root *yaml.Node)) {
 
 // reportJSONError rejects the file at the line of a mistake in its JSON.
 func (y *yamlReader) reportJSONError(lines *lineCounter, err *syntaxError) {
-	if errors.Is(err, texttable.ErrJSONCutOff) {
+	if errors.Is(err, textfile.ErrJSONCutOff) {
 		y.rejectWithAdvice(lines.lineAt(err.offset), "%v", err)
 		return
 	}

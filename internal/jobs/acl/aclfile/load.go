@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/kafka/toolcommand"
 )
 
@@ -121,7 +121,7 @@ func Read(r io.Reader, name string, f Format) ([]Entry, error) {
 // format. It stores the ACLs and warnings in l, and returns an error if the file is rejected.
 func (l *loader) load(r io.Reader, format Format) error {
 	name := l.name
-	text, err := texttable.ReadText(r, name, MaxBytes)
+	text, err := textfile.ReadText(r, name, MaxBytes)
 	if err != nil {
 		return err
 	}

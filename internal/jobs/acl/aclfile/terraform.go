@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 )
 
 // kafkaACL holds the attributes of a kafka_acl resource of the provider Mongey/kafka.
@@ -123,10 +123,10 @@ func (s *stateReader) rejectOnError(err *syntaxError) {
 
 // unmarshal decodes a part of the file that begins on a line. If that fails, it rejects the file and returns false.
 func (s *stateReader) unmarshal(line int, part []byte, into any) bool {
-	err := json.Unmarshal(part, into, texttable.JSONOptions())
+	err := json.Unmarshal(part, into, textfile.JSONOptions())
 	if err != nil {
-		offset, mistake := texttable.JSONMistake(part, err)
-		s.reject(line-1+texttable.LineAt(part, offset), "%v", mistake)
+		offset, mistake := textfile.JSONMistake(part, err)
+		s.reject(line-1+textfile.LineAt(part, offset), "%v", mistake)
 	}
 	return err == nil
 }

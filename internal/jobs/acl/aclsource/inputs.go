@@ -13,7 +13,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/pathrefs"
@@ -157,7 +157,7 @@ func (in *input) loadText(size int64) error {
 	if err != nil {
 		return err
 	}
-	head := []byte(texttable.Text(content))
+	head := []byte(textfile.Text(content))
 	in.kind = filekind.Of(in.relPath, head)
 	isText := !filekind.IsBinary(head)
 	if isText && size <= filekind.HeadBytes {
@@ -188,14 +188,14 @@ func readText(name string, stdin io.Reader) ([]byte, error) {
 		if stdin == nil {
 			return nil, errors.New("ACLs cannot be read from standard input here: give a file")
 		}
-		return texttable.ReadText(stdin, "standard input", aclfile.MaxBytes)
+		return textfile.ReadText(stdin, "standard input", aclfile.MaxBytes)
 	}
 	file, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close() //nolint:errcheck // the file is only read
-	return texttable.ReadText(file, name, aclfile.MaxBytes)
+	return textfile.ReadText(file, name, aclfile.MaxBytes)
 }
 
 func isDirectory(name string) bool {

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/gitbase"
 )
@@ -65,5 +65,5 @@ func readHead(name string) []byte {
 	}
 	defer file.Close()                                                 //nolint:errcheck // the file is only read
 	content, _ := io.ReadAll(io.LimitReader(file, filekind.HeadBytes)) // a part is better than nothing
-	return append([]byte{}, texttable.Text(content)...)
+	return append([]byte{}, textfile.Text(content)...)
 }

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 )
 
@@ -148,19 +148,19 @@ func decode(name string, content []byte) (*document, error) {
 		return nil, fmt.Errorf("%s is a Terraform plan in binary form: run `terraform show -json %[1]s > plan.json` "+
 			"and give plan.json", name)
 	}
-	text := texttable.UTF8(content)
+	text := textfile.UTF8(content)
 	isPlan := bytes.Contains(text, []byte(`"planned_values"`)) || bytes.Contains(text, []byte(`"resource_changes"`))
 	if !isPlan {
 		return nil, ErrNotAPlan
 	}
-	text, err := texttable.ReadText(bytes.NewReader(content), name, aclfile.MaxBytes)
+	text, err := textfile.ReadText(bytes.NewReader(content), name, aclfile.MaxBytes)
 	if err != nil {
 		return nil, err
 	}
 	var d document
-	if err = json.Unmarshal(text, &d, texttable.JSONOptions()); err != nil {
-		offset, mistake := texttable.JSONMistake(text, err)
-		return nil, fmt.Errorf("%s:%d: invalid Terraform plan: %w. %s", name, texttable.LineAt(text, offset), mistake, Advice)
+	if err = json.Unmarshal(text, &d, textfile.JSONOptions()); err != nil {
+		offset, mistake := textfile.JSONMistake(text, err)
+		return nil, fmt.Errorf("%s:%d: invalid Terraform plan: %w. %s", name, textfile.LineAt(text, offset), mistake, Advice)
 	}
 	if major, _, _ := strings.Cut(d.FormatVersion, "."); major != "0" && major != "1" {
 		return nil, fmt.Errorf("%s: the plan has format_version %.20q (supported: 0.x and 1.x). %s",

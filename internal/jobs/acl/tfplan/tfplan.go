@@ -15,8 +15,8 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
 )
@@ -63,7 +63,7 @@ type deletion struct {
 
 // Read reads a plan. It leaves out the resources whose type or address matches a pattern of exclude.
 func Read(r io.Reader, name string, exclude []string) (*Plan, error) {
-	content, err := texttable.ReadAll(r, aclfile.MaxBytes)
+	content, err := textfile.ReadAll(r, aclfile.MaxBytes)
 	if err != nil {
 		return nil, fmt.Errorf("read %s (at most %d MiB): %w", name, aclfile.MaxBytes>>20, err)
 	}

@@ -8,8 +8,8 @@ import (
 	"io"
 	"os"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
 )
 
 // maxSavedBytes limits the size of a saved run. A run grows by about 3 MB an hour.
@@ -22,7 +22,7 @@ func Read(path string) (*Result, error) {
 		return nil, fmt.Errorf("read a result: %w", err)
 	}
 	defer f.Close() //nolint:errcheck // only read
-	text, err := io.ReadAll(io.LimitReader(texttable.NewReader(f), maxSavedBytes+1))
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(f), maxSavedBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("read result %s: %w", path, err)
 	}
@@ -44,9 +44,9 @@ func decodeResult(text []byte) (*Result, error) {
 		return nil, errors.New("the file holds a JSON array: " + want)
 	}
 	var r Result
-	if err := json.Unmarshal(text, &r, texttable.JSONOptions()); err != nil {
-		offset, mistake := texttable.JSONMistake(text, err)
-		return nil, fmt.Errorf("line %d: %w: %s", texttable.LineAt(text, offset), mistake, want)
+	if err := json.Unmarshal(text, &r, textfile.JSONOptions()); err != nil {
+		offset, mistake := textfile.JSONMistake(text, err)
+		return nil, fmt.Errorf("line %d: %w: %s", textfile.LineAt(text, offset), mistake, want)
 	}
 	switch {
 	case r.Schema != Schema:

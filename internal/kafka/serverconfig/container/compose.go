@@ -68,7 +68,7 @@ func (m Mounts) HostPath(inside string) (string, bool) {
 	return "", false
 }
 
-// ParseCompose parses a Compose file, whose text must have been decoded by [texttable.Text]. It reads .env and the
+// ParseCompose parses a Compose file, whose text must have been decoded by [textfile.Text]. It reads .env and the
 // files that the Compose file refers to from dir, unless the check function returns an error for them. A problem with a
 // single service is stored in that service's Err.
 //

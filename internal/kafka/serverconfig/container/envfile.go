@@ -11,7 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 )
 
-// ParseEnv reads an environment file whose text is from [texttable.Text]: NAME=value lines with optional export, quotes and
+// ParseEnv reads an environment file whose text is from [textfile.Text]: NAME=value lines with optional export, quotes and
 // comments. As in a shell, an earlier line wins over lookup. The error is a [*javaprops.SyntaxError].
 func ParseEnv(name, text string, lookup Lookup) (map[string]Variable, error) {
 	own := map[string]Variable{}

@@ -16,7 +16,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v4"
 
-	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/base/yamltext"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
 )
@@ -91,7 +91,7 @@ func (p *project) read(name string) (string, error) {
 		return p.Load(context.Background(), name)
 	}
 	content, err := javaprops.ReadFile(p.path(name))
-	return texttable.Text(content), err
+	return textfile.Text(content), err
 }
 
 // scan checks a Compose file's syntax and size, and notes the places of its entries, which compose-go does not keep.

@@ -1,4 +1,4 @@
-package texttable
+package textfile
 
 import (
 	"encoding/json/v2"

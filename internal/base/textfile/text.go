@@ -1,4 +1,9 @@
-package texttable
+// Package textfile turns the bytes of a user's file into text, within a limit on its size, and finds the line of a
+// mistake in its encoding or its JSON.
+//
+// [ReadText] reads and decodes a file. Callers that need other limits or messages use its steps: [ReadAll], and then
+// [Decode] or [UTF8].
+package textfile
 
 import (
 	"bytes"
