@@ -57,6 +57,8 @@ func parseCompose(name, text string, o Options) (*File, error) {
 	}
 	f.Service = chosen
 	f.Services = brokers
+	f.Container = service
+	f.Project = services
 	f.brokers = countServices(service, services)
 	for i := range services {
 		f.AllPorts += "," + services[i].Network["ports"].Value

@@ -15,6 +15,16 @@ const (
 	QuotasKey  = kafkaPrefix + "quotas.type"
 )
 
+// Deployment is what a file says about the surroundings of its broker.
+type Deployment struct {
+	// Container is the Compose service that was read, and Project has all services of its file.
+	Container *container.Service
+	Project   []container.Service
+	AllPorts  string // the ports of all of them, each after a comma
+
+	fields map[string]*Field // see [File.Fields]
+}
+
 // IsComplete reports whether the broker is known to get no settings from a command, a build or an unknown image.
 func (f *File) IsComplete() bool { return f.incomplete == "" }
 

@@ -16,13 +16,14 @@ import (
 
 // File holds the properties of a file in any supported format.
 type File struct {
+	Deployment
+
 	Settings    map[string]Setting
 	Warnings    []string // each begins with its location
 	JavaOptions string   // the KAFKA_OPTS of a container
 	JAASFile    string   // the path on the host of the container's JAAS file, if that file is mounted
 	Librdkafka  bool     // the file is a configuration of kcat or librdkafka
 	Release     Release
-	AllPorts    string // the ports of all services of a Compose file, as in [File.Fields], each after a comma
 
 	// Name is that of the file. Service is the one of its brokers that was read, and Services are all of them, if its
 	// format can hold several.
@@ -30,10 +31,9 @@ type File struct {
 	Services      []string
 
 	resources        Resources
-	incomplete       string            // see [WhyIncomplete]
-	hasImageDefaults bool              // the image has defaults that are not Kafka's, and that Settings lacks
-	brokers          Setting           // their number in the cluster
-	fields           map[string]*Field // see [File.Fields]
+	incomplete       string  // see [WhyIncomplete]
+	hasImageDefaults bool    // the image has defaults that are not Kafka's, and that Settings lacks
+	brokers          Setting // their number in the cluster
 	refusals, joined []Refusal
 	hasLatestImage   bool // the image is that of the latest Kafka release, by its tag or for lack of one
 }
@@ -46,22 +46,6 @@ type Release struct {
 	Resource string // the name of that Kafka resource
 	// UserNamespace is the namespace whose KafkaUsers apply to that resource, or "" if that is not known.
 	UserNamespace string
-}
-
-// Setting is the value of one property.
-type Setting struct {
-	Value   string // not trimmed; a part that is not known is written ${...}
-	Where   string // "file:line"
-	Line    int
-	Unknown string // why the value is not known, or ""
-	// Template is Value with its variables not replaced: see [container.Variable].
-	Template    string
-	InContainer string // the path of a store as its container has it; Value is the host's
-
-	IsImageDefault bool // no variable sets it: it is a default of Bitnami's image
-	FromDotEnv     bool // the value, or a part of it, is from a Compose project's .env
-
-	lines string // see [javaprops.Entry]
 }
 
 // Options controls how a file is read.

@@ -93,8 +93,10 @@ func ParseCompose(name, dir, text string, lookup Lookup, check func(string) erro
 	}
 	// Merge once without and once with the "extends" keys. A file that such a key names may be missing, and that error
 	// must affect only the services that use the key.
-	unextended, err := p.merge(false)
-	extended, extendErr := p.merge(true)
+	model, err := p.merge(false)
+	extendedModel, extendErr := p.merge(true)
+	unextended, _ := model["services"].(map[string]any)
+	extended, _ := extendedModel["services"].(map[string]any)
 	for _, key := range slices.Sorted(maps.Keys(unextended)) {
 		if fields, ok := unextended[key].(map[string]any); ok && !strings.HasPrefix(key, "x-") {
 			s := Service{Name: key, Variables: map[string]Variable{}, Mounts: Mounts{}}

@@ -153,8 +153,8 @@ func (p *project) place(service, name, value string) Variable {
 	return v
 }
 
-// merge returns the services of the merged files, without replacing variables.
-func (p *project) merge(extend bool) (services map[string]any, err error) {
+// merge returns the merged files, without replacing variables.
+func (p *project) merge(extend bool) (model map[string]any, err error) {
 	defer func() {
 		if recover() != nil { // compose-go relies on its schema, which would refuse a file for any unknown field
 			err = errWrongType
@@ -163,7 +163,7 @@ func (p *project) merge(extend bool) (services map[string]any, err error) {
 			err = YAMLError(p.name+": invalid Compose file", err)
 		}
 	}()
-	model, err := loader.LoadModelWithContext(context.Background(), types.ConfigDetails{WorkingDir: p.path("."), ConfigFiles: p.files}, func(o *loader.Options) {
+	model, err = loader.LoadModelWithContext(context.Background(), types.ConfigDetails{WorkingDir: p.path("."), ConfigFiles: p.files}, func(o *loader.Options) {
 		o.SkipValidation, o.SkipInterpolation, o.SkipNormalization, o.SkipDefaultValues, o.SkipInclude = true, true, true, true, true
 		o.SkipExtends, o.ResolvePaths = !extend, false
 		o.ResourceLoaders = append(o.ResourceLoaders, p)
@@ -173,8 +173,7 @@ func (p *project) merge(extend bool) (services map[string]any, err error) {
 		p.files = []types.ConfigFile{{Filename: p.name, Config: map[string]any{"services": model}}}
 		return p.merge(extend)
 	}
-	services, _ = model["services"].(map[string]any)
-	return services, err
+	return model, err
 }
 
 // Accept takes the files that check refuses, so that they get the error of Load and compose-go does not open them.
