@@ -47,6 +47,8 @@ type Service struct {
 
 	// The limits of a Compose service, as they are written. Descriptors is the hard limit, to which a JVM raises its own.
 	Memory, Descriptors Variable
+	CPUs, CPUSet        Variable // how many CPUs it may use, and which ones
+	CPUQuota, CPUPeriod Variable // the older form of CPUs
 	Replicas            Variable // the number of a Compose service's containers
 
 	// Network has the fields that a gate records of a Compose service, by their paths, such as ports, volumes or

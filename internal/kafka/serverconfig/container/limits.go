@@ -7,7 +7,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/template"
 )
 
-// addLimits reads a service's limits on memory and file descriptors. It checks no types, so that a mistake in them
+// addLimits reads a service's limits on memory, file descriptors and CPUs. It checks no types, so that a mistake in them
 // concerns only those who need the limits.
 func (p *project) addLimits(s *Service, fields any) {
 	field := func(path ...string) Variable {
@@ -24,4 +24,8 @@ func (p *project) addLimits(s *Service, fields any) {
 	}
 	s.Memory = cmp.Or(field("deploy", "resources", "limits", "memory"), field("mem_limit"))
 	s.Descriptors = cmp.Or(field("ulimits", "nofile", "hard"), field("ulimits", "nofile"))
+	s.CPUs = cmp.Or(field("deploy", "resources", "limits", "cpus"), field("cpus"))
+	s.CPUSet = field("cpuset")
+	s.CPUQuota = field("cpu_quota")
+	s.CPUPeriod = field("cpu_period")
 }
