@@ -89,3 +89,21 @@ func syntaxMistake(text []byte) (offset int, mistake error) {
 func LineAt(text []byte, offset int) int {
 	return 1 + bytes.Count(text[:min(offset, len(text))], []byte("\n"))
 }
+
+// LineCounter is [LineAt] for many offsets. It continues from the previous one, so it is fastest if they ascend.
+type LineCounter struct {
+	Text []byte
+
+	offset, newlines int
+}
+
+// LineAt returns the number of the line that contains an offset, counting from 1.
+func (l *LineCounter) LineAt(offset int) int {
+	offset = min(offset, len(l.Text))
+	if offset < l.offset {
+		l.offset, l.newlines = 0, 0
+	}
+	l.newlines += bytes.Count(l.Text[l.offset:offset], []byte("\n"))
+	l.offset = offset
+	return l.newlines + 1
+}

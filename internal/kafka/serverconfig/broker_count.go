@@ -7,9 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
-
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
@@ -114,23 +113,24 @@ func mayShareCluster(quorum, other []string) bool {
 }
 
 // countReplicas returns the number of brokers of a Kafka resource, or no value if that is not known.
-func countReplicas(all nodePools, resource yaml.Node) Setting {
-	s := &strimzi{name: all.file, err: all.err}
-	pools := s.brokerPools(all)
-	usesPools := s.get(resource, "metadata", "annotations", "strimzi.io/node-pools").Value == "enabled"
+func countReplicas(resource kubefile.Node, all nodePools) Setting {
+	unreadable := all.err
+	resource = resource.Checked(&unreadable)
+	pools := all.brokerSpecs(&unreadable)
+	usesPools := resource.Get("metadata", "annotations", "strimzi.io/node-pools").Text() == "enabled"
 	if len(pools) == 0 && !usesPools {
-		pools = []yaml.Node{s.get(resource, "spec", "kafka")}
+		pools = []kubefile.Node{resource.Get("spec", "kafka")}
 	}
-	if len(pools) == 0 || s.err != nil {
+	if len(pools) == 0 || unreadable != nil {
 		return Setting{}
 	}
 	total := 0
 	for i := range pools {
-		replicas, err := strconv.Atoi(s.get(pools[i], "replicas").Value)
+		replicas, err := strconv.Atoi(pools[i].Get("replicas").Text())
 		if err != nil {
 			return Setting{}
 		}
 		total += replicas
 	}
-	return Setting{Value: strconv.Itoa(total), Where: s.where(s.get(pools[0], "replicas"))}
+	return Setting{Value: strconv.Itoa(total), Where: pools[0].Get("replicas").Place()}
 }

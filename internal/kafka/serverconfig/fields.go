@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
@@ -131,26 +132,26 @@ type fieldReader struct {
 
 // strimziFields returns the [File.Fields] of a Kafka resource. Its node pools may have templates of their own. If a
 // part cannot be read, the text of the whole file is the only field, so that any change of it shows.
-func strimziFields(all nodePools, text string, resource yaml.Node) map[string]*Field {
-	r := &fieldReader{strimzi: strimzi{name: all.file}, found: map[string]*Field{}}
-	for _, l := range r.listenersOf(resource).Content {
-		r.read(kafkaPrefix+"listeners."+r.get(*l, "name").Value+".", "", *l)
+func strimziFields(resource kubefile.Node, all nodePools) map[string]*Field {
+	r := &fieldReader{found: map[string]*Field{}}
+	resource = resource.Checked(&r.err)
+	for _, l := range r.listenersOf(resource.Get("spec", "kafka", "listeners")) {
+		r.read(kafkaPrefix+"listeners."+l.name+".", "", l.Node)
 	}
-	kafka := r.get(resource, "spec", "kafka")
-	r.read(kafkaPrefix+"authorization.", "", r.get(kafka, "authorization"))
-	r.read(kafkaPrefix, "quotas", r.get(kafka, "quotas"))
+	kafka := resource.Get("spec", "kafka")
+	r.read(kafkaPrefix+"authorization.", "", kafka.Get("authorization"))
+	r.read(kafkaPrefix, "quotas", kafka.Get("quotas"))
 	r.readSizes(kafkaPrefix, kafka)
-	r.readService(kafkaPrefix+"template.", "externalBootstrapService", r.get(kafka, "template"))
-	hasSharedFields := r.readService(kafkaPrefix+"template.", "perPodService", r.get(kafka, "template"))
-	lenient := &strimzi{name: all.file} // another cluster's pool may be a template
+	r.readService(kafkaPrefix+"template.", "externalBootstrapService", kafka.Get("template"))
+	hasSharedFields := r.readService(kafkaPrefix+"template.", "perPodService", kafka.Get("template"))
 	for _, pool := range all.pools {
-		prefix := poolPrefix + lenient.get(*pool, "metadata", "name").Value + "."
-		r.readSizes(prefix, lenient.get(*pool, "spec"))
-		r.read(prefix, "roles", r.get(*pool, "spec", "roles"))
-		r.read(prefix, "jvmOptions.-Xmx", r.get(*pool, "spec", "jvmOptions", "-Xmx")) // pools may differ
+		prefix := poolPrefix + pool.Get("metadata", "name").Text() + "."
+		r.readSizes(prefix, pool.Get("spec").Checked(&r.err))
+		r.read(prefix, "roles", pool.Get("spec", "roles"))
+		r.read(prefix, "jvmOptions.-Xmx", pool.Get("spec", "jvmOptions", "-Xmx")) // pools may differ
 		prefix += "template."
-		template := lenient.get(*pool, "spec", "template")
-		if template.Kind != yaml.MappingNode {
+		template := pool.Get("spec", "template").Checked(&r.err)
+		if !template.IsMapping() {
 			continue
 		}
 		hasOwnFields := r.readService(prefix, "perPodService", template)
@@ -159,38 +160,43 @@ func strimziFields(all nodePools, text string, resource yaml.Node) map[string]*F
 		}
 	}
 	if r.err != nil {
-		whole := &Field{Setting: Setting{Value: text, Where: r.where(resource)}, Kind: ReferenceField}
+		text, _ := yaml.Marshal(resource.YAML())
+		for _, pool := range all.pools {
+			more, _ := yaml.Marshal(pool.YAML())
+			text = append(text, more...)
+		}
+		whole := &Field{Setting: Setting{Value: string(text), Where: resource.Place()}, Kind: ReferenceField}
 		return map[string]*Field{kafkaPrefix + "unreadable": whole}
 	}
 	return r.found
 }
 
 // readSizes adds the storage and the memory limit of the brokers of a spec.
-func (r *fieldReader) readSizes(prefix string, spec yaml.Node) {
-	r.read(prefix, "storage", r.get(spec, "storage"))
-	r.read(prefix, "resources.limits.memory", r.get(spec, "resources", "limits", "memory"))
+func (r *fieldReader) readSizes(prefix string, spec kubefile.Node) {
+	r.read(prefix, "storage", spec.Get("storage"))
+	r.read(prefix, "resources.limits.memory", spec.Get("resources", "limits", "memory"))
 }
 
 // readService adds the fields of a service in a template, and reports whether it has any.
-func (r *fieldReader) readService(prefix, service string, template yaml.Node) bool {
+func (r *fieldReader) readService(prefix, service string, template kubefile.Node) bool {
 	before := len(r.found)
-	r.read(prefix, service, r.get(template, service))
+	r.read(prefix, service, template.Get(service))
 	return len(r.found) > before
 }
 
 // read adds the fields at and below a node. Their keys are prefix and their paths.
-func (r *fieldReader) read(prefix, path string, written yaml.Node) {
+func (r *fieldReader) read(prefix, path string, written kubefile.Node) {
 	r.nodes++
 	if r.nodes > maxFieldNodes || len(path) > maxFieldPath {
 		r.problem(written, "too many fields")
 	}
-	n := r.get(written)
-	isLeftOut := n.Kind == 0 || harmlessField.MatchString(path) || configField.MatchString(path)
+	n := written
+	isLeftOut := !n.Exists() || harmlessField.MatchString(path) || configField.MatchString(path)
 	if isLeftOut || r.err != nil {
 		return
 	}
 	if text, isValue := r.valueText(n); isValue {
-		isEmptySection := n.Kind == yaml.MappingNode && sectionField.MatchString(path)
+		isEmptySection := n.IsMapping() && sectionField.MatchString(path)
 		if !isEmptySection {
 			r.add(prefix, path, text, written)
 		}
@@ -203,39 +209,39 @@ func (r *fieldReader) read(prefix, path string, written yaml.Node) {
 }
 
 // valueText returns a scalar, a list of scalars or an empty mapping as text. An empty selector selects every pod.
-func (r *fieldReader) valueText(n yaml.Node) (text string, isValue bool) {
+func (r *fieldReader) valueText(n kubefile.Node) (text string, isValue bool) {
 	switch {
-	case n.Kind == yaml.ScalarNode:
-		return asInKubernetes(n), true
-	case n.Kind == yaml.MappingNode:
-		return "{}", len(n.Content) == 0
-	case len(n.Content) == 0:
+	case n.IsScalar():
+		return n.Value(), true
+	case n.IsMapping():
+		return "{}", len(r.children(n)) == 0
+	case len(n.Items()) == 0:
 		return "[]", true
 	}
 	var items []string
-	for _, item := range n.Content {
-		scalar := r.get(*item)
-		if scalar.Kind != yaml.ScalarNode {
+	for _, item := range n.Items() {
+		scalar := item
+		if !scalar.IsScalar() {
 			return "", false
 		}
 		r.nodes++
-		items = append(items, asInKubernetes(scalar))
+		items = append(items, scalar.Value())
 	}
 	return strings.Join(items, ","), true
 }
 
 // children returns the entries of a mapping, or the items of a list by their indexes. A list of brokers has their IDs
 // in place of those, so that its order makes no difference.
-func (r *fieldReader) children(n yaml.Node) map[string]yaml.Node {
-	if n.Kind == yaml.MappingNode {
-		return r.mapping(n)
+func (r *fieldReader) children(n kubefile.Node) map[string]kubefile.Node {
+	if n.IsMapping() {
+		return maps.Collect(n.Members())
 	}
-	byIndex := map[string]yaml.Node{}
-	byBroker := map[string]yaml.Node{}
-	for i, item := range n.Content {
-		byIndex[strconv.Itoa(i)] = *item
-		if id := new(strimzi).get(*item, "broker").Value; brokerID.MatchString(id) {
-			byBroker[id] = *item
+	byIndex := map[string]kubefile.Node{}
+	byBroker := map[string]kubefile.Node{}
+	for i, item := range n.Items() {
+		byIndex[strconv.Itoa(i)] = item
+		if id := item.Checked(nil).Get("broker").Text(); brokerID.MatchString(id) {
+			byBroker[id] = item
 		}
 	}
 	if len(byBroker) == len(byIndex) {
@@ -250,13 +256,13 @@ var (
 	ownID = regexp.MustCompile(`\Aconfiguration\.brokers\.(\d+)\.broker\z`)
 )
 
-func (r *fieldReader) add(prefix, path, text string, n yaml.Node) {
+func (r *fieldReader) add(prefix, path, text string, n kubefile.Node) {
 	if id := ownID.FindStringSubmatch(path); len(id) > 0 && id[1] == text {
 		return
 	}
 	field := &Field{Name: path, Kind: TextField}
-	field.Value = strings.ReplaceAll(text, masked, container.Placeholder)
-	field.Where = r.where(n)
+	field.Value = withPlaceholders(text)
+	field.Where = n.Place()
 	switch {
 	case plainField.MatchString(path):
 		field.Kind = PlainField

@@ -1,6 +1,7 @@
 package serverconfig
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
@@ -69,6 +71,8 @@ type Options struct {
 	readsBothKinds bool // see [image.bothKinds]
 }
 
+func (o Options) flag() string { return cmp.Or(o.ServiceFlag, "--service") }
+
 func (o Options) lookup() container.Lookup {
 	if o.Local {
 		return os.LookupEnv
@@ -98,12 +102,9 @@ func parseAnyFormat(name string, content []byte, o Options) (*File, error) {
 	if o.Dir == "" {
 		o.Dir = filepath.Dir(name)
 	}
-	if o.ServiceFlag == "" {
-		o.ServiceFlag = "--service"
-	}
 	text := textfile.Text(content)
 	if !strings.Contains(text, "\n```") {
-		if f, err := parseStrimzi(name, text, o); f != nil || err != nil {
+		if f, err := FromResources(name, kubefile.ClusterParts(name, []byte(text)), o); f != nil || err != nil {
 			return f, err
 		}
 	}
@@ -114,7 +115,7 @@ func parseAnyFormat(name string, content []byte, o Options) (*File, error) {
 	case describedLine.MatchString(shortened):
 		return parseDescribed(name, text, o)
 	case o.Service != "":
-		return nil, fmt.Errorf("%s is for a Compose file, Kafka resources or the output of kafka-configs.sh, and %s is none of these", o.ServiceFlag, name)
+		return nil, fmt.Errorf("%s is for a Compose file, Kafka resources or the output of kafka-configs.sh, and %s is none of these", o.flag(), name)
 	case isEnvironmentFile(shortened, IsBrokerKey):
 		return parseEnvironment(name, text, o)
 	}
@@ -196,9 +197,9 @@ func (o Options) choose(file string, brokers []string) (string, error) {
 	case o.Service == "" && len(brokers) == 1:
 		return brokers[0], nil
 	case o.Service == "":
-		return "", &SeveralBrokersError{File: file, Brokers: brokers, Flag: o.ServiceFlag}
+		return "", &SeveralBrokersError{File: file, Brokers: brokers, Flag: o.flag()}
 	case !slices.Contains(brokers, o.Service):
-		return "", fmt.Errorf("%s: %s has no broker %q (brokers: %s)", o.ServiceFlag, file, o.Service, list)
+		return "", fmt.Errorf("%s: %s has no broker %q (brokers: %s)", o.flag(), file, o.Service, list)
 	}
 	return o.Service, nil
 }

@@ -9,9 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
-
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 )
 
 // Refusal is a fault of a file that Kafka's configs do not show.
@@ -23,32 +22,31 @@ func (f *File) Refusals() []Refusal { return f.refusals }
 
 var strimziListenerName = regexp.MustCompile(`\A[a-z0-9]{1,11}\z`)
 
-// listenerRefusals checks a listener of a Kafka resource.
-func listenerRefusals(file string, listener yaml.Node) []Refusal {
-	s := &strimzi{name: file}
-	name := s.get(listener, "name")
+// refusals checks a listener of a Kafka resource.
+func (l strimziListener) refusals() []Refusal {
+	listener := l.Checked(nil)
 	var all []Refusal
-	refuse := func(field string, n yaml.Node, why string) {
-		key := kafkaPrefix + "listeners." + name.Value + "." + field
-		all = append(all, Refusal{Key: key, Where: s.where(n), Why: "Strimzi would refuse the resource: " + why})
+	refuse := func(field string, n kubefile.Node, why string) {
+		key := kafkaPrefix + "listeners." + l.name + "." + field
+		all = append(all, Refusal{Key: key, Where: n.Place(), Why: "Strimzi would refuse the resource: " + why})
 	}
-	if !strimziListenerName.MatchString(name.Value) {
-		refuse("name", name, "a listener's name has 1 to 11 lower-case letters and digits")
+	if !strimziListenerName.MatchString(l.name) {
+		refuse("name", listener.Get("name"), "a listener's name has 1 to 11 lower-case letters and digits")
 	}
-	kind := s.get(listener, "type").Value
+	kind := listener.Get("type").Text()
 	if !slices.Contains([]string{"internal", "cluster-ip", "nodeport", "loadbalancer"}, kind) {
 		return all
 	}
-	refuseHost := func(field string, n yaml.Node) {
-		if n.Kind != 0 {
+	refuseHost := func(field string, n kubefile.Node) {
+		if n.Exists() {
 			refuse("configuration."+field, n, "a host is for listeners of type ingress, route or tlsroute, not "+kind)
 		}
 	}
-	configuration := s.get(listener, "configuration")
-	refuseHost("bootstrap.host", s.get(configuration, "bootstrap", "host"))
-	refuseHost("hostTemplate", s.get(configuration, "hostTemplate"))
-	for _, broker := range s.get(configuration, "brokers").Content {
-		refuseHost("brokers."+s.get(*broker, "broker").Value+".host", s.get(*broker, "host"))
+	configuration := listener.Get("configuration")
+	refuseHost("bootstrap.host", configuration.Get("bootstrap", "host"))
+	refuseHost("hostTemplate", configuration.Get("hostTemplate"))
+	for _, broker := range configuration.Get("brokers").Items() {
+		refuseHost("brokers."+broker.Get("broker").Text()+".host", broker.Get("host"))
 	}
 	return all
 }
@@ -59,15 +57,14 @@ type heapSize struct{ option, size, where string }
 var heapSizeOption = regexp.MustCompile(`\A(-Xm[sx])(.*)`)
 
 // strimziHeapRefusals checks the jvmOptions of a Kafka resource and of its brokers' node pools.
-func strimziHeapRefusals(pools nodePools, resource yaml.Node) []Refusal {
-	s := &strimzi{name: pools.file}
+func strimziHeapRefusals(resource kubefile.Node, pools nodePools) []Refusal {
 	var all []Refusal
-	specs := append(s.brokerPools(pools), s.get(resource, "spec", "kafka"))
+	specs := append(pools.brokerSpecs(nil), resource.Get("spec", "kafka"))
 	for i := range specs {
 		var sizes []heapSize
 		for _, option := range []string{"-Xms", "-Xmx"} {
-			if n := s.get(specs[i], "jvmOptions", option); n.Value != "" {
-				sizes = append(sizes, heapSize{option: option, size: n.Value, where: s.where(n)})
+			if n := specs[i].Get("jvmOptions", option); n.Text() != "" {
+				sizes = append(sizes, heapSize{option: option, size: n.Text(), where: n.Place()})
 			}
 		}
 		all = append(all, heapRefusals(sizes)...)

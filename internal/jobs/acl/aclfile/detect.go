@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 )
 
 var (
 	terraformSource = regexp.MustCompile(`(?m)^resource "\w+" "`)
-	jsonStart       = regexp.MustCompile(`^(\{\s*("|\}|$)|\[\s*([]["{]|$))`)
 	yamlListField   = regexp.MustCompile(`(?mi)(^[ -]*|[{,] *)["']?(resource|pattern)[_ -]?type["']? *:`)
 )
 
@@ -55,9 +55,9 @@ func detectFromContent(text []byte) Format {
 	contains := func(part string) bool { return bytes.Contains(text, []byte(part)) }
 	hasLine := func(start string) bool { return bytes.HasPrefix(text, []byte(start)) || contains("\n"+start) }
 	switch {
-	case jsonStart.Match(text):
+	case kubefile.BeginsAsJSON(text):
 		return detectJSONFormat(contains)
-	case hasLine("apiVersion:"), hasLine("kind:") && (contains("KafkaUser") || !yamlListField.Match(text)):
+	case hasLine("apiVersion:"), hasLine("apiVersion :"), hasLine("kind:") && (contains("KafkaUser") || !yamlListField.Match(text)):
 		return Strimzi
 	case hasLine("users:"):
 		return KSMYAML

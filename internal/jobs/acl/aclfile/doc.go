@@ -4,7 +4,7 @@
 // but unexpected, such as an unknown column, gets a warning. Hosts are kept as written, even those that can never
 // match. Tables and JSON or YAML lists are read by the names of their columns and fields (columns.go), whichever tool
 // wrote them. [Export] fails on ACLs that a format cannot express, and names them. It never drops an ACL or widens a
-// host to "*". Input is limited by [MaxACLs], [MaxBytes] and [MaxYAMLBytes].
+// host to "*". Input is limited by [MaxACLs], [MaxBytes] and the limits of package kubefile.
 //
 // The format jsonl is brokerlab's own. It has one object per line, with Kafka's names for fields and values. `brokerlab
 // acls --list --format json` prints the same objects in an array, which can be read too:

@@ -142,21 +142,3 @@ func forEachChild(text []byte, start int, opening jsontext.Kind, visit func(stri
 	}
 	return nil
 }
-
-// lineCounter converts byte offsets in text to line numbers. It continues counting from the previous offset, so it is
-// fastest if the offsets ascend.
-type lineCounter struct {
-	text             []byte
-	offset, newlines int
-}
-
-// lineAt returns the number of the line that contains an offset, counting from 1.
-func (l *lineCounter) lineAt(offset int) int {
-	offset = min(offset, len(l.text))
-	if offset < l.offset {
-		l.offset, l.newlines = 0, 0
-	}
-	l.newlines += bytes.Count(l.text[l.offset:offset], []byte("\n"))
-	l.offset = offset
-	return l.newlines + 1
-}

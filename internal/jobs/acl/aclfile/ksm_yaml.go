@@ -33,9 +33,9 @@ func (l *loader) readKSMYAML(text []byte) {
 		}
 		file := y.mapping("the file", root)
 		y.rejectUnknownKeys("the file", file, "users")
-		users := y.mapping("users", file.values["users"])
-		for _, name := range users.keys {
-			y.readKSMUser(name.Value, users.values[name.Value])
+		users := y.mapping("users", file.Values["users"])
+		for _, name := range users.Keys {
+			y.readKSMUser(name.Value, users.Values[name.Value])
 		}
 	})
 }
@@ -47,8 +47,8 @@ func (y *yamlReader) readKSMUser(name string, n *yaml.Node) {
 	sections := y.mapping(label, n)
 	y.rejectUnknownKeys(label, sections, "topics", "groups", "transactional_ids", "clusters")
 	for _, t := range commonTypes() {
-		resources := y.mapping(ksmSection(t), sections.values[ksmSection(t)])
-		for _, key := range resources.keys {
+		resources := y.mapping(ksmSection(t), sections.Values[ksmSection(t)])
+		for _, key := range resources.Keys {
 			raw := rawACL{
 				principal:    "User:" + name,
 				resourceType: t.String(),
@@ -64,7 +64,7 @@ func (y *yamlReader) readKSMUser(name string, n *yaml.Node) {
 				raw.name = acl.ClusterName
 			}
 			resourceLabel := strconv.Quote(shorten(key.Value))
-			for _, item := range y.list(resourceLabel, resources.values[key.Value]) {
+			for _, item := range y.list(resourceLabel, resources.Values[key.Value]) {
 				y.addKSMPermission(item.Line, raw, y.text("permission", item, ""))
 			}
 		}

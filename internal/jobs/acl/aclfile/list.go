@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 )
 
 // Patterns for the keys of a JSON or YAML list that do not name a part of an ACL. Except for grantKey, they are matched
@@ -66,7 +67,7 @@ func (l *listReader) readItem(n *yaml.Node, inherited fieldList, depth int) {
 	object := listObject{fieldList: fieldList{slices.Clip(inherited.names), slices.Clip(inherited.values)}}
 	problemsBefore := len(l.problems)
 	switch {
-	case n.Kind == yaml.ScalarNode || depth > maxYAMLDepth:
+	case n.Kind == yaml.ScalarNode || depth > kubefile.MaxDepth:
 		l.reject(n.Line, "want an object with the fields of an ACL, got %q", shorten(n.Value))
 	case n.Kind == yaml.SequenceNode:
 		object.items = n.Content
@@ -136,24 +137,24 @@ func (l *listReader) addRecord(line int, f fieldList) {
 // flattened. The parentKey parameter is the key of that nested part in the recursive call, and "" otherwise.
 func (l *listReader) collectFields(object *listObject, n *yaml.Node, parentKey string) {
 	members := l.mapping("ACL", n)
-	object.names = slices.Grow(object.names, len(members.keys))
-	object.values = slices.Grow(object.values, len(members.keys))
+	object.names = slices.Grow(object.names, len(members.Keys))
+	object.values = slices.Grow(object.values, len(members.Keys))
 	mayGrantAccess := func(key string, _ *yaml.Node) bool { return grantKey.MatchString(key) }
-	for _, name := range members.keys {
+	for _, name := range members.Keys {
 		key := texttable.Key(name.Value)
-		value := members.values[name.Value]
+		value := members.Values[name.Value]
 		switch {
 		case l.checkPagingField(object, key, value):
 			// A list of topics beside the ACLs can be left out, unless a tool might derive further ACLs from it.
-		case key == "topics" && members.values["acls"] != nil && l.find(value, mayGrantAccess) == nil:
+		case key == "topics" && members.Values["acls"] != nil && l.find(value, mayGrantAccess) == nil:
 			l.warn(name.Line, "the topics beside the list of ACLs are left out")
-		case (value.Kind == yaml.SequenceNode || isNull(value)) && itemsKey.MatchString(key):
+		case (value.Kind == yaml.SequenceNode || kubefile.IsNull(value)) && itemsKey.MatchString(key):
 			object.items = slices.Concat(object.items, value.Content)
 			object.isGroup = true
 		case value.Kind == yaml.MappingNode && envelopeKey.MatchString(key):
 			envelope := l.mapping(key, value)
-			for _, k := range envelope.keys {
-				l.checkPagingField(object, texttable.Key(k.Value), envelope.values[k.Value])
+			for _, k := range envelope.Keys {
+				l.checkPagingField(object, texttable.Key(k.Value), envelope.Values[k.Value])
 			}
 		case value.Kind == yaml.MappingNode && parentKey == "" && partKey.MatchString(key):
 			l.collectFields(object, value, key)
@@ -189,7 +190,7 @@ func (l *listReader) addField(object *listObject, name string, value *yaml.Node)
 // checkPagingField reports whether a field belongs to the pagination of a response. It rejects the file if the field
 // shows that there are other pages. It stores a total number of items in the object, for readGroup to check.
 func (l *listReader) checkPagingField(object *listObject, key string, value *yaml.Node) bool {
-	isUnset := isNull(value) || value.Value == "" || value.Value == "false" || value.Value == "0"
+	isUnset := kubefile.IsNull(value) || value.Value == "" || value.Value == "false" || value.Value == "0"
 	isOnlyPage := len(value.Content) == 0 && isUnset
 	switch key {
 	case "total", "totalsize", "totalcount", "totalelements", "totalitems", "count":

@@ -12,11 +12,10 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafka/toolcommand"
 )
 
-// The limits for one file: the number of ACLs, the size in bytes, and the size in bytes if the file is YAML.
+// The limits for one file: the number of ACLs, and the size in bytes. Package kubefile has those for YAML.
 const (
-	MaxACLs      = 500_000
-	MaxBytes     = 256 << 20
-	MaxYAMLBytes = 64 << 20
+	MaxACLs  = 500_000
+	MaxBytes = 256 << 20
 )
 
 // The maximum numbers of messages that are listed for one file.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 )
 
 const (
@@ -145,7 +146,7 @@ func TestAFileThatWouldBeReadInPartIsRefused(t *testing.T) {
 		"configmap.yaml":     {ann + "---\napiVersion: v1\nkind: ConfigMap\ndata:\n  u: |\n    kind: KafkaUser\n    spec: {authorization: {}}\n", `kind "ConfigMap" cannot be read`},
 		"placeholder.yaml":   {changed("name: orders", "name: {{TOPIC}}"), "render the template first"},
 		"tagged.yaml":        {changed("name: orders", "name: !Ref topic"), `the tag "!Ref"`},
-		"endless.yaml":       {"&a {kind: List, items: [*a, *a, *a, *a]}", "has no kind"},
+		"endless.yaml":       {"&a {kind: List, items: [*a, *a, *a, *a]}", "Lists within each other"},
 		"merges.yaml":        {"&a {<<: [*a, *a, *a, *a]}", "want a mapping"},
 		"section.yml":        {"users:\n  ann:\n    topic:\n      t: [Read]\n", `:3: user "ann": unknown field "topic"`},
 		"user-twice.yml":     {"users:\n  ann: {}\n  ann: {}\n", `:3: users: duplicate key "ann"`},
@@ -239,7 +240,7 @@ func TestAFileBeyondALimitIsRefused(t *testing.T) {
 	for want, r := range map[string]io.Reader{
 		"larger than the limit of 256 MiB: split it":   sparse,
 		"more than the limit of 500000 ACLs: split it": strings.NewReader(aliases.String()),
-		"lines and list items: split it":               strings.NewReader("users: [" + strings.Repeat("1,", maxYAMLItems)),
+		"lines and list items: split it":               strings.NewReader("users: [" + strings.Repeat("1,", kubefile.MaxItems)),
 	} {
 		if _, err := Load(r, "f", ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Load = %v, want %q", err, want)

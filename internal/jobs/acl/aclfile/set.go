@@ -5,7 +5,7 @@ import (
 	"io"
 	"maps"
 
-	"go.yaml.in/yaml/v4"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 )
 
 // Set loads several files that together hold the ACLs of one cluster. A conflict that is an error within one file, such
@@ -14,7 +14,7 @@ import (
 type Set struct {
 	// Visit, if it is not nil, is called with each Kubernetes resource of a file in the format [Strimzi], whatever its
 	// kind.
-	Visit func(resource *yaml.Node)
+	Visit func(resource kubefile.Resource)
 
 	clusterLabels, namespaces nameList // the cluster labels and namespaces of the KafkaUsers that have ACLs
 	// firstUser is the location of the first KafkaUser with ACLs, and firstUnlabelled that of the first such user

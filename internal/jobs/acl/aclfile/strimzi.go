@@ -10,13 +10,11 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/base/texttable"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 )
 
-// clusterLabel is the label that names the Kafka cluster of a KafkaUser.
-const clusterLabel = "strimzi.io/cluster"
-
 const adviceSelectCluster = "Keep those of one cluster, for example with `kubectl get kafkausers -n NAMESPACE -l " +
-	clusterLabel + "=NAME -o yaml`"
+	kubefile.ClusterLabel + "=NAME -o yaml`"
 
 // strimziReader reads the KafkaUser resources of a file, one per document or in a List.
 type strimziReader struct{ yamlReader }
@@ -29,7 +27,16 @@ type userKey struct{ namespace, cluster, name string }
 func (l *loader) readStrimzi(text []byte) {
 	s := &strimziReader{yamlReader: yamlReader{loader: l}}
 	l.kafkaUsers = &KafkaUsers{}
-	s.forEachDocument(text, func(root *yaml.Node) { s.readResource(root, 0) })
+	for resource, err := range kubefile.Read(l.name, text) {
+		if err != nil {
+			s.report(err)
+		} else {
+			s.readResource(resource)
+		}
+		if s.stopped() {
+			break
+		}
+	}
 	switch {
 	case s.set.clusterLabels.hasSeveral():
 		l.rejectWithAdvice(
@@ -43,57 +50,52 @@ func (l *loader) readStrimzi(text []byte) {
 	case s.set.firstUnlabelled.line > 0 && len(s.set.clusterLabels.names) > 0:
 		l.warnings = append(l.warnings,
 			fmt.Sprintf("%s: a KafkaUser has no label %s, unlike others: its ACLs are read, but Strimzi ignores it unless it gets one",
-				s.set.firstUnlabelled, clusterLabel))
+				s.set.firstUnlabelled, kubefile.ClusterLabel))
 		s.set.firstUnlabelled = location{}
 	}
 }
 
-// readResource reads one Kubernetes resource, or each item of a List. It also passes each resource other than a List to
-// [Set.Visit].
-func (s *strimziReader) readResource(n *yaml.Node, depth int) {
-	if n = s.visit(n); isNull(n) {
-		return
+// readResource reads one Kubernetes resource. Unless it is a List, it also passes it to [Set.Visit].
+func (s *strimziReader) readResource(resource kubefile.Resource) {
+	if resource.WithoutAliases {
+		s.visits = 0 // the limit on visits guards against aliases
 	}
-	var fields mapping
-	if n.Kind == yaml.MappingNode && depth <= maxYAMLDepth {
-		fields = s.mapping("resource", n)
+	var fields kubefile.Mapping
+	if resource.IsMapping() {
+		fields = s.mapping("resource", resource.YAML())
 	}
-	kind := s.text("kind", fields.values["kind"], "")
-	switch items := fields.values["items"]; {
+	switch kind := s.text("kind", fields.Values["kind"], ""); {
 	case kind == "KafkaUser":
-		s.readUser(n.Line, fields)
-		isItem := depth > 0
-		s.kafkaUsers.hasList = s.kafkaUsers.hasList || isItem
-	case items != nil && (kind == "" || strings.HasSuffix(kind, "List")):
+		s.readUser(resource, fields)
+		s.kafkaUsers.hasList = s.kafkaUsers.hasList || resource.IsItem
+	case resource.HasItems:
 		s.rejectUnknownKeys("List", fields, "apiVersion", "kind", "metadata", "items")
-		isEmpty := items.Kind == yaml.SequenceNode && len(items.Content) == 0 // "items:" alone is a file that was cut off
+		items := fields.Values["items"]
+		isEmpty := len(s.list("items", items)) == 0 && !kubefile.IsNull(items) // "items:" alone is a file that was cut off
 		mayBeOfUsers := kind == "List" || kind == "KafkaUserList"
 		if isEmpty && mayBeOfUsers {
 			s.kafkaUsers.hasList = true
 		}
-		for _, item := range s.list("items", items) {
-			s.readResource(item, depth+1)
-		}
 		return
 	case kind == "":
-		s.rejectWithAdvice(n.Line, "not a Strimzi KafkaUser: the document has no kind. %s", adviceDerivedACLs())
+		s.rejectWithAdvice(resource.Line, "not a Strimzi KafkaUser: the document has no kind. %s", adviceDerivedACLs())
 	default:
-		s.checkOtherKind(n, kind, fields)
+		s.checkOtherKind(resource.YAML(), kind, fields)
 	}
 	if s.set.Visit != nil {
-		s.set.Visit(n)
+		s.set.Visit(resource)
 	}
 }
 
 // checkOtherKind handles a resource that is not a KafkaUser. It rejects the file if the resource has or may have ACLs.
 // Otherwise it skips the resource, with a warning if it has superUsers or belongs to an unfamiliar API group. It
 // records the location of the file's first such resource, because an export would lose it.
-func (s *strimziReader) checkOtherKind(n *yaml.Node, kind string, fields mapping) {
+func (s *strimziReader) checkOtherKind(n *yaml.Node, kind string, fields kubefile.Mapping) {
 	if s.firstTime("other kinds") {
 		s.kafkaUsers.otherResources = append(s.kafkaUsers.otherResources, location{s.name, n.Line})
 	}
 	lowerKind := strings.ToLower(strings.TrimSpace(kind))
-	apiGroup, _, hasGroup := strings.Cut(s.text("apiVersion", fields.values["apiVersion"], ""), "/")
+	apiGroup, _, hasGroup := strings.Cut(s.text("apiVersion", fields.Values["apiVersion"], ""), "/")
 	// The built-in API groups of Kubernetes have no dot or end in .k8s.io.
 	knownGroup := !hasGroup || !strings.Contains(apiGroup, ".") || strings.HasSuffix(apiGroup, ".k8s.io") ||
 		strings.HasSuffix(apiGroup, ".strimzi.io")
@@ -135,13 +137,13 @@ func (s *strimziReader) findACLs(n *yaml.Node, includeEmbedded bool) *yaml.Node 
 // checkFields checks the keys of m against the known names. It rejects the file for an unknown field that holds a list
 // or a mapping, because such a field could contain ACLs. An unknown field with a scalar value gets only a warning. The
 // label is the name of m in messages.
-func (s *strimziReader) checkFields(label string, m mapping, names ...string) {
-	nested := mapping{}
-	for _, key := range m.keys {
+func (s *strimziReader) checkFields(label string, m kubefile.Mapping, names ...string) {
+	nested := kubefile.Mapping{}
+	for _, key := range m.Keys {
 		switch {
 		case slices.Contains(names, key.Value):
-		case m.values[key.Value].Kind != yaml.ScalarNode:
-			nested.keys = append(nested.keys, key)
+		case m.Values[key.Value].Kind != yaml.ScalarNode:
+			nested.Keys = append(nested.Keys, key)
 		case s.firstTime(label + "." + key.Value):
 			s.warn(key.Line, "%s: the unknown field %q is ignored", label, shorten(key.Value))
 		}
@@ -151,22 +153,23 @@ func (s *strimziReader) checkFields(label string, m mapping, names ...string) {
 
 // readUser reads one KafkaUser. It adds the user's ACLs to the entries, keeps its other fields for a later export, and
 // records it in the [Set].
-func (s *strimziReader) readUser(line int, fields mapping) {
+func (s *strimziReader) readUser(resource kubefile.Resource, fields kubefile.Mapping) {
+	line := resource.Line
 	s.checkFields("KafkaUser", fields, "apiVersion", "kind", "metadata", "spec", "status")
-	metadata := s.mapping("metadata", fields.values["metadata"])
+	metadata := s.mapping("metadata", fields.Values["metadata"])
 	key := userKey{
-		name:      s.text("metadata: name", metadata.values["name"], ""),
-		namespace: s.text("metadata: namespace", metadata.values["namespace"], ""),
-		cluster:   s.text(clusterLabel, s.mapping("labels", metadata.values["labels"]).values[clusterLabel], ""),
+		name:      s.text("metadata: name", metadata.Values["name"], ""),
+		namespace: s.text("metadata: namespace", metadata.Values["namespace"], ""),
+		cluster:   s.text(kubefile.ClusterLabel, s.mapping("labels", metadata.Values["labels"]).Values[kubefile.ClusterLabel], ""),
 	}
 	if key.name == "" {
 		s.reject(line, "KafkaUser: want metadata.name")
 		return
 	}
-	spec := s.mapping("spec", fields.values["spec"])
+	spec := s.mapping("spec", fields.Values["spec"])
 	s.checkFields("spec", spec, "authentication", "authorization", "quotas", "template")
 	sectionsWithoutACLs := []*yaml.Node{
-		fields.values["metadata"], spec.values["authentication"], spec.values["quotas"], spec.values["template"],
+		fields.Values["metadata"], spec.Values["authentication"], spec.Values["quotas"], spec.Values["template"],
 	}
 	const includeEmbedded = false
 	for _, n := range sectionsWithoutACLs {
@@ -175,20 +178,24 @@ func (s *strimziReader) readUser(line int, fields mapping) {
 		}
 	}
 	firstEntry := len(s.entries)
-	principal := s.principal(key.name, spec.values["authentication"])
-	s.readAuthorization(principal, spec.values["authorization"])
-	s.kafkaUsers.users = append(s.kafkaUsers.users, &kafkaUser{
+	principal := s.principal(key.name, spec.Values["authentication"])
+	s.readAuthorization(principal, spec.Values["authorization"])
+	user := &kafkaUser{
 		location:   location{s.name, line},
 		userKey:    key,
 		hasACLs:    len(s.entries) > firstEntry,
 		principal:  principal,
-		apiVersion: s.text("apiVersion", fields.values["apiVersion"], ""),
+		apiVersion: s.text("apiVersion", fields.Values["apiVersion"], ""),
 		// Leave out the metadata that Kubernetes sets.
-		metadata: metadata.without("creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp",
+		metadata: metadata.Without("creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp",
 			"generation", "managedFields", "ownerReferences", "resourceVersion", "selfLink", "uid"),
-		spec:             spec.without("authorization"),
-		hasAuthorization: !isNull(spec.values["authorization"]),
-	})
+		spec:             spec.Without("authorization"),
+		hasAuthorization: !kubefile.IsNull(spec.Values["authorization"]),
+	}
+	if resource.WithoutAliases {
+		user.pack()
+	}
+	s.kafkaUsers.users = append(s.kafkaUsers.users, user)
 	s.recordUser(key, definition{location{s.name, line}, slices.Clone(s.entries[firstEntry:])})
 }
 
@@ -220,11 +227,11 @@ func (s *strimziReader) recordUser(key userKey, user definition) {
 // principal returns User:CN=name for a user that authenticates with a certificate, and User:name otherwise (Strimzi's
 // KafkaUserModel.getUserName). It rejects the file if the authentication type is unknown.
 func (s *strimziReader) principal(name string, authentication *yaml.Node) string {
-	if isNull(authentication) {
+	if kubefile.IsNull(authentication) {
 		return "User:" + name
 	}
 	fields := s.mapping("authentication", authentication)
-	switch kind := s.text("authentication: type", fields.values["type"], ""); kind {
+	switch kind := s.text("authentication: type", fields.Values["type"], ""); kind {
 	case "tls", "tls-external":
 		return "User:CN=" + name
 	case "scram-sha-512":
@@ -238,16 +245,16 @@ func (s *strimziReader) principal(name string, authentication *yaml.Node) string
 // readAuthorization adds the ACLs in a KafkaUser's spec.authorization, which may be absent. It rejects the file unless
 // the type is "simple".
 func (s *strimziReader) readAuthorization(principal string, n *yaml.Node) {
-	if isNull(n) {
+	if kubefile.IsNull(n) {
 		return
 	}
 	fields := s.mapping("authorization", n)
 	s.checkFields("authorization", fields, "type", "acls")
-	if kind := s.text("authorization: type", fields.values["type"], ""); kind != "simple" {
+	if kind := s.text("authorization: type", fields.Values["type"], ""); kind != "simple" {
 		s.reject(n.Line, "authorization: unknown type %q: only simple has ACLs", shorten(kind))
 		return
 	}
-	for _, rule := range s.list("acls", fields.values["acls"]) {
+	for _, rule := range s.list("acls", fields.Values["acls"]) {
 		s.readRule(principal, rule)
 	}
 }
@@ -256,19 +263,19 @@ func (s *strimziReader) readAuthorization(principal string, n *yaml.Node) {
 func (s *strimziReader) readRule(principal string, n *yaml.Node) {
 	fields := s.mapping("acl", n)
 	s.rejectUnknownKeys("acl", fields, "type", "resource", "host", "operation", "operations")
-	if isNull(fields.values["resource"]) {
+	if kubefile.IsNull(fields.Values["resource"]) {
 		s.reject(n.Line, "acl: want a resource")
 		return
 	}
-	resource := s.mapping("resource", fields.values["resource"])
+	resource := s.mapping("resource", fields.Values["resource"])
 	s.rejectUnknownKeys("resource", resource, "type", "name", "patternType")
 	raw := rawACL{
 		principal:    principal,
-		host:         s.text("acl: host", fields.values["host"], acl.AnyHost),
-		permission:   s.text("acl: type", fields.values["type"], "allow"),
-		resourceType: s.text("resource: type", resource.values["type"], ""),
-		name:         s.text("resource: name", resource.values["name"], ""),
-		patternType:  s.text("resource: patternType", resource.values["patternType"], "literal"),
+		host:         s.text("acl: host", fields.Values["host"], acl.AnyHost),
+		permission:   s.text("acl: type", fields.Values["type"], "allow"),
+		resourceType: s.text("resource: type", resource.Values["type"], ""),
+		name:         s.text("resource: name", resource.Values["name"], ""),
+		patternType:  s.text("resource: patternType", resource.Values["patternType"], "literal"),
 	}
 	if strings.EqualFold(raw.resourceType, "cluster") { // Strimzi ignores the name and pattern type of a cluster
 		raw.name, raw.patternType = acl.ClusterName, "literal"
@@ -276,8 +283,8 @@ func (s *strimziReader) readRule(principal string, n *yaml.Node) {
 	if raw.patternType == "prefix" {
 		raw.patternType = "prefixed"
 	}
-	operations := s.list("operations", fields.values["operations"])
-	if single := fields.values["operation"]; !isNull(single) {
+	operations := s.list("operations", fields.Values["operations"])
+	if single := fields.Values["operation"]; !kubefile.IsNull(single) {
 		operations = slices.Concat([]*yaml.Node{single}, operations)
 	}
 	if len(operations) == 0 {

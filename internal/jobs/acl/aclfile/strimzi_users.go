@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 
 	"go.yaml.in/yaml/v4"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 )
 
 // KafkaUsers holds the content of Strimzi files other than the ACLs. When a KafkaUser is applied, Strimzi deletes
@@ -182,16 +182,16 @@ type kafkaUser struct {
 	location              location
 	principal, apiVersion string
 	// the resource's metadata without the fields that Kubernetes sets, and its spec without the authorization
-	metadata, spec            mapping
+	metadata, spec            kubefile.Mapping
 	hasAuthorization, hasACLs bool
 
-	packedMetadata, packedSpec packedNode // the packed forms of metadata and spec; nil until pack is called
+	packedMetadata, packedSpec kubefile.Packed // the packed forms of metadata and spec; nil until pack is called
 }
 
 // pack replaces the user's YAML trees with their packed form, to save memory. It first empties the large [lastApplied]
 // annotation, which is not exported. The trees must have no aliases.
 func (u *kafkaUser) pack() {
-	if annotations := u.metadata.values["annotations"]; annotations != nil && annotations.Kind == yaml.MappingNode {
+	if annotations := u.metadata.Values["annotations"]; annotations != nil && annotations.Kind == yaml.MappingNode {
 		for pair := range slices.Chunk(annotations.Content, 2) {
 			key, value := pair[0], pair[1]
 			if key.Value == lastApplied {
@@ -199,33 +199,25 @@ func (u *kafkaUser) pack() {
 			}
 		}
 	}
-	u.packedMetadata = u.metadata.pack()
-	u.packedSpec = u.spec.pack()
-	u.metadata = mapping{}
-	u.spec = mapping{}
+	u.packedMetadata = u.metadata.Pack()
+	u.packedSpec = u.spec.Pack()
+	u.metadata = kubefile.Mapping{}
+	u.spec = kubefile.Mapping{}
 }
 
 // fields returns the metadata and the spec, whether or not the user is packed.
-func (u *kafkaUser) fields() (metadata, spec mapping) {
+func (u *kafkaUser) fields() (metadata, spec kubefile.Mapping) {
 	if u.packedMetadata == nil {
 		return u.metadata, u.spec
 	}
-	return u.packedMetadata.unpackMapping(), u.packedSpec.unpackMapping()
+	return u.packedMetadata.Mapping(), u.packedSpec.Mapping()
 }
 
 // hasOnlyNameAndACLs reports whether the user has ACLs, and nothing else that a format other than Strimzi would lose.
 // Every user has the metadata key "name", so a single metadata key must be the name.
 func (u *kafkaUser) hasOnlyNameAndACLs() bool {
 	metadata, spec := u.fields()
-	return u.hasACLs && len(spec.keys) == 0 && len(metadata.keys) == 1
-}
-
-// without returns a copy of m without the given keys.
-func (m *mapping) without(names ...string) mapping {
-	isRemoved := func(key *yaml.Node) bool { return slices.Contains(names, key.Value) }
-	kept := mapping{keys: slices.DeleteFunc(slices.Clone(m.keys), isRemoved), values: maps.Clone(m.values)}
-	maps.DeleteFunc(kept.values, func(name string, _ *yaml.Node) bool { return slices.Contains(names, name) })
-	return kept
+	return u.hasACLs && len(spec.Keys) == 0 && len(metadata.Keys) == 1
 }
 
 // buildHeaders returns the principals of the users to export, in file order, and a header for each principal. A header
@@ -242,7 +234,7 @@ func (k *KafkaUsers) buildHeaders(
 	clusters, namespaces := clustersAndNamespaces(usersToWrite)
 	if o.StrimziCluster != "" && (clusters.hasSeveral() || namespaces.hasSeveral()) {
 		return nil, nil, fmt.Errorf("the KafkaUsers belong to several Kafka clusters or namespaces, and the label %s=%s would move them to one. %s",
-			clusterLabel, o.StrimziCluster, adviceSelectCluster)
+			kubefile.ClusterLabel, o.StrimziCluster, adviceSelectCluster)
 	}
 	headers = map[string]string{}
 	userByName := map[string]*kafkaUser{}
@@ -303,12 +295,12 @@ func (c *nodeCopier) buildUser(u *kafkaUser, o Options, hasACLs bool) *yaml.Node
 	metadata := c.copyMapping(keptMetadata, 0)
 	spec := c.copyMapping(keptSpec, 0)
 	if o.StrimziCluster != "" {
-		oldLabels := c.mapping("labels", keptMetadata.values["labels"])
-		labels := c.copyMapping(oldLabels.without(clusterLabel), 0)
-		appendField(labels, clusterLabel, &yaml.Node{
+		oldLabels := c.mapping("labels", keptMetadata.Values["labels"])
+		labels := c.copyMapping(oldLabels.Without(kubefile.ClusterLabel), 0)
+		appendField(labels, kubefile.ClusterLabel, &yaml.Node{
 			Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: o.StrimziCluster,
 		})
-		metadata = appendField(c.copyMapping(keptMetadata.without("labels"), 0), "labels", labels)
+		metadata = appendField(c.copyMapping(keptMetadata.Without("labels"), 0), "labels", labels)
 	}
 	if hasACLs || u.hasAuthorization {
 		authorization := appendField(&yaml.Node{Kind: yaml.MappingNode}, "type", scalarNode("simple"))
@@ -335,11 +327,11 @@ func appendField(mappingNode *yaml.Node, key string, value *yaml.Node) *yaml.Nod
 }
 
 // copyMapping returns a deep copy of m without the [lastApplied] annotation.
-func (c *nodeCopier) copyMapping(m mapping, depth int) *yaml.Node {
+func (c *nodeCopier) copyMapping(m kubefile.Mapping, depth int) *yaml.Node {
 	out := &yaml.Node{Kind: yaml.MappingNode}
-	for _, key := range m.keys {
+	for _, key := range m.Keys {
 		if key.Value != lastApplied {
-			out.Content = append(out.Content, c.copy(key, depth+1), c.copy(m.values[key.Value], depth+1))
+			out.Content = append(out.Content, c.copy(key, depth+1), c.copy(m.Values[key.Value], depth+1))
 		}
 	}
 	return out
@@ -354,8 +346,8 @@ func (c *nodeCopier) copy(n *yaml.Node, depth int) *yaml.Node {
 	}
 	c.totalBytes += bytesPerNode + len(n.Value)
 	switch {
-	case c.totalBytes > MaxYAMLBytes || depth > maxYAMLDepth:
-		c.fatal = fmt.Errorf("they expand to more than %d MiB or %d levels", MaxYAMLBytes>>20, maxYAMLDepth)
+	case c.totalBytes > kubefile.MaxYAMLBytes || depth > kubefile.MaxDepth:
+		c.fatal = fmt.Errorf("they expand to more than %d MiB or %d levels", kubefile.MaxYAMLBytes>>20, kubefile.MaxDepth)
 	case n.Kind == yaml.MappingNode:
 		return c.copyMapping(c.mapping("field", n), depth)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 )
 
 // API versions of KafkaUser resources.
@@ -73,7 +74,7 @@ func newUserHeader(principal string, o Options) string {
 	text := fmt.Sprintf("apiVersion: kafka.strimzi.io/%s\nkind: KafkaUser\nmetadata:\n  name: %q\n",
 		cmp.Or(o.StrimziAPIVersion, StrimziV1Beta2), name)
 	if o.StrimziCluster != "" {
-		text += fmt.Sprintf("  labels:\n    %s: %q\n", clusterLabel, o.StrimziCluster)
+		text += fmt.Sprintf("  labels:\n    %s: %q\n", kubefile.ClusterLabel, o.StrimziCluster)
 	}
 	text += "spec:"
 	if usesCertificate {

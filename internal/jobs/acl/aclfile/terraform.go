@@ -51,7 +51,7 @@ const (
 type stateReader struct {
 	*loader
 
-	lines        lineCounter
+	lines        textfile.LineCounter
 	providers    nameList
 	isShowOutput bool // the text is the output of terraform show -json, which lists each instance as a resource
 }
@@ -59,7 +59,7 @@ type stateReader struct {
 // readTerraform reads a Terraform state, or the output of "terraform show -json". It rejects ACLs of several Confluent
 // clusters, and warns about ACLs of several providers.
 func (l *loader) readTerraform(text []byte) {
-	s := &stateReader{loader: l, lines: lineCounter{text: text}}
+	s := &stateReader{loader: l, lines: textfile.LineCounter{Text: text}}
 	version, hasResources := "", false
 	s.rejectOnError(forEachMember(text, 0, func(key string, part []byte, start int) {
 		switch key {
@@ -69,7 +69,7 @@ func (l *loader) readTerraform(text []byte) {
 			hasResources = true
 			s.rejectOnError(forEachElement(part, start, s.readResource))
 		case "planned_values":
-			l.rejectWithAdvice(s.lines.lineAt(start), "a Terraform plan has two sets of ACLs: compare them with "+
+			l.rejectWithAdvice(s.lines.LineAt(start), "a Terraform plan has two sets of ACLs: compare them with "+
 				"`brokerlab acls diff plan.json`, as the only file and not from a pipe. For one set, %s", advicePullState)
 		case "values": // only the output of "terraform show -json" has this key
 			s.isShowOutput = true
@@ -95,7 +95,7 @@ func (l *loader) readTerraform(text []byte) {
 func (s *stateReader) readModule(module []byte, start, depth int) {
 	const maxDepth = 32
 	if depth > maxDepth {
-		s.rejectWithAdvice(s.lines.lineAt(start), "modules are nested more than %d deep: %s", maxDepth, advicePullState)
+		s.rejectWithAdvice(s.lines.LineAt(start), "modules are nested more than %d deep: %s", maxDepth, advicePullState)
 		return
 	}
 	s.rejectOnError(forEachMember(module, start, func(key string, part []byte, start int) {
@@ -108,7 +108,7 @@ func (s *stateReader) readModule(module []byte, start, depth int) {
 			}))
 		case "address":
 		default:
-			s.rejectWithAdvice(s.lines.lineAt(start), "a module has the unknown field %q: %s",
+			s.rejectWithAdvice(s.lines.LineAt(start), "a module has the unknown field %q: %s",
 				shorten(key), advicePullState)
 		}
 	}))
@@ -117,7 +117,7 @@ func (s *stateReader) readModule(module []byte, start, depth int) {
 // rejectOnError rejects the file at the line of a JSON syntax error. It does nothing if err is nil.
 func (s *stateReader) rejectOnError(err *syntaxError) {
 	if err != nil {
-		s.reject(s.lines.lineAt(err.offset), "%v", err)
+		s.reject(s.lines.LineAt(err.offset), "%v", err)
 	}
 }
 
@@ -136,7 +136,7 @@ func (s *stateReader) readResource(resource []byte, start int) {
 	if s.stopped() {
 		return
 	}
-	line := s.lines.lineAt(start)
+	line := s.lines.LineAt(start)
 	var header struct {
 		Type     string `json:"type"`
 		Mode     string `json:"mode"`
@@ -190,14 +190,14 @@ func (s *stateReader) checkOtherResource(line int, resourceType string, resource
 func (s *stateReader) forEachInstance(resource []byte, start int, read func(line int, attributes []byte)) {
 	if s.isShowOutput {
 		s.withMember(resource, start, "values", func(attributes []byte, start int) {
-			read(s.lines.lineAt(start), attributes)
+			read(s.lines.LineAt(start), attributes)
 		})
 		return
 	}
 	s.withMember(resource, start, "instances", func(list []byte, start int) {
 		s.rejectOnError(forEachElement(list, start, func(instance []byte, start int) {
 			s.withMember(instance, start, "attributes", func(attributes []byte, start int) {
-				read(s.lines.lineAt(start), attributes)
+				read(s.lines.LineAt(start), attributes)
 			})
 		}))
 	})
@@ -209,7 +209,7 @@ func (s *stateReader) withMember(object []byte, start int, name string, f func([
 	if s.stopped() {
 		return
 	}
-	line := s.lines.lineAt(start)
+	line := s.lines.LineAt(start)
 	found := false
 	s.rejectOnError(forEachMember(object, start, func(key string, part []byte, start int) {
 		if key == name {

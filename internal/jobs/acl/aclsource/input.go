@@ -12,6 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -33,7 +34,8 @@ type input struct {
 	owner      *input
 	linesAbove int
 
-	entries             []aclfile.Entry // in a format of package aclfile
+	entries             []aclfile.Entry     // in a format of package aclfile
+	clusterParts        []kubefile.Resource // its Kafka resources and node pools
 	lab                 *topology.Lab
 	embedded            []*input
 	runBy               []*process      // the containers that may run it

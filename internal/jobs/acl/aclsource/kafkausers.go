@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 )
 
 // kafkaUser is what decides, besides its ACLs, whether a KafkaUser gets access.
@@ -20,29 +21,18 @@ type kafkaUser struct {
 }
 
 func kafkaUserOf(res resource) kafkaUser {
-	var fields struct {
-		Metadata struct {
-			Name, Namespace string
-			Annotations     struct {
-				Paused string `yaml:"strimzi.io/pause-reconciliation"`
-			}
-			Labels struct {
-				Cluster string `yaml:"strimzi.io/cluster"`
-			}
-		}
-		Spec struct {
-			Authentication map[string]any
-			Authorization  struct{ ACLs []struct{} }
-		}
-	}
-	_ = res.node.Decode(&fields) // package aclfile refuses a field of the wrong type
+	metadata := res.Get("metadata")
+	spec := res.Get("spec")
 	user := kafkaUser{
-		file: res.file, line: res.node.Line, hasACLs: len(fields.Spec.Authorization.ACLs) > 0,
-		name: fields.Metadata.Name, namespace: fields.Metadata.Namespace, cluster: fields.Metadata.Labels.Cluster,
+		file: res.file, line: res.Line, hasACLs: len(spec.Get("authorization", "acls").Items()) > 0,
+		name: metadata.Get("name").Text(), namespace: metadata.Get("namespace").Text(),
+		cluster: metadata.Get("labels", kubefile.ClusterLabel).Text(),
+		paused:  strings.EqualFold(metadata.Get("annotations", "strimzi.io/pause-reconciliation").Text(), "true"),
 	}
-	user.paused = strings.EqualFold(fields.Metadata.Annotations.Paused, "true")
-	if fields.Spec.Authentication != nil {
-		user.authentication = fmt.Sprint(fields.Spec.Authentication)
+	if authentication := spec.Get("authentication"); authentication.Exists() {
+		var fields map[string]any
+		_ = authentication.YAML().Decode(&fields) // package aclfile refuses a field of the wrong type
+		user.authentication = fmt.Sprint(fields)
 	}
 	return user
 }
@@ -58,11 +48,11 @@ type userOperator struct {
 }
 
 func userOperatorOf(res resource) userOperator {
-	o := userOperator{place: res.file.place(res.node.Line), cluster: res.name()}
-	n := res.field("spec", "entityOperator", "userOperator")
-	o.deployed = n.ShortTag() != "!!null"
+	o := userOperator{place: res.Place(), cluster: res.Name()}
+	n := res.Get("spec", "entityOperator", "userOperator")
+	o.deployed = n.Exists()
 	if o.deployed {
-		o.watches = cmp.Or(resource{node: n}.field("watchedNamespace").Value, res.field("metadata", "namespace").Value)
+		o.watches = cmp.Or(n.Get("watchedNamespace").Text(), res.Namespace())
 	}
 	return o
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
@@ -29,28 +30,13 @@ type kubernetes struct {
 
 // resource is a Kubernetes resource.
 type resource struct {
+	kubefile.Resource
+
 	file *input
-	node *yaml.Node
 }
-
-// field returns the node at a path of keys. It is the zero node if there is none.
-func (res resource) field(keys ...string) *yaml.Node {
-	n := res.node
-	for _, key := range keys {
-		var fields map[string]yaml.Node
-		_ = n.Decode(&fields) // what is no mapping has no fields
-		n = new(fields[key])
-		if n.Alias != nil {
-			n = n.Alias
-		}
-	}
-	return n
-}
-
-func (res resource) name() string { return res.field("metadata", "name").Value }
 
 var (
-	kafkaResource = regexp.MustCompile(`(?m)kind["']?: *["']?Kafka["']?\s*($|[,}#])`)
+	kafkaResource = regexp.MustCompile(`(?m)kind["']? *: *["']?Kafka["']?\s*($|[,}#])`) // in a text that is not parsed
 	writtenKind   = regexp.MustCompile(`(?m)^kind: *["']?([^\s"']*)`)
 	grantingKind  = regexp.MustCompile(`(?i)acl$|accesscontrol|rolebinding$|^kafkauser`)
 	strimziCAName = regexp.MustCompile(`-(clients|cluster)-ca`)
@@ -61,8 +47,8 @@ var (
 func (r *reader) loadACLs(in *input, format aclfile.Format) (*aclfile.File, error) {
 	var users []kafkaUser
 	var others []resource
-	r.set.Visit = func(n *yaml.Node) {
-		if res := (resource{in, n}); res.field("kind").Value == "KafkaUser" {
+	r.set.Visit = func(found kubefile.Resource) {
+		if res := (resource{found, in}); res.Kind == "KafkaUser" {
 			users = append(users, kafkaUserOf(res))
 		} else {
 			others = append(others, res)
@@ -70,6 +56,7 @@ func (r *reader) loadACLs(in *input, format aclfile.Format) (*aclfile.File, erro
 	}
 	file, err := r.set.Load(bytes.NewReader(in.text), in.name(), format)
 	r.set.Visit = nil
+	r.addClusterParts(in, others, err == nil)
 	if err != nil {
 		return nil, err
 	}
@@ -83,17 +70,32 @@ func (r *reader) loadACLs(in *input, format aclfile.Format) (*aclfile.File, erro
 	return file, nil
 }
 
+// addClusterParts keeps the Kafka resources and node pools of a file, and makes the former candidates. isWhole is false
+// if the file was refused, so that some of its resources may be missing.
+func (r *reader) addClusterParts(in *input, resources []resource, isWhole bool) {
+	for _, res := range resources {
+		if res.IsClusterPart() {
+			in.clusterParts = append(in.clusterParts, res.Resource)
+		}
+	}
+	if !isWhole || slices.ContainsFunc(in.clusterParts, kubefile.Resource.IsTemplate) {
+		in.clusterParts = kubefile.ClusterParts(in.name(), in.text)
+	}
+	if in.hasKafkaResource() {
+		r.addCandidates(in)
+	}
+}
+
+func (in *input) hasKafkaResource() bool {
+	return slices.ContainsFunc(in.clusterParts, func(part kubefile.Resource) bool { return part.Kind == kubefile.Kafka })
+}
+
 func (r *reader) parseManifest(in *input) error {
-	known := len(r.kubernetes.clusters)
 	var format aclfile.Format // a Terraform state can have manifests too
 	if r.format == aclfile.Strimzi {
 		format = r.format
 	}
 	file, err := r.loadACLs(in, format)
-	mayHaveCluster := err != nil && bytes.Contains(in.text, []byte("kafka.strimzi.io/")) && kafkaResource.Match(in.text)
-	if mayHaveCluster || len(r.kubernetes.clusters) > known {
-		r.addCandidates(in)
-	}
 	switch {
 	case err != nil:
 		return in.skipManifest(err)
@@ -124,24 +126,24 @@ func (in *input) skipManifest(err error) error {
 // addResource accounts for a resource that is no KafkaUser.
 func (r *reader) addResource(res resource) {
 	in := res.file
-	kind := res.field("kind").Value
-	group := res.field("apiVersion").Value
+	kind := res.Kind
+	group := res.APIVersion
 	switch {
-	case kind == "Kafka" && strings.HasPrefix(group, "kafka.strimzi.io/"):
+	case kind == kubefile.Kafka && res.IsClusterPart():
 		r.kubernetes.clusters = append(r.kubernetes.clusters, res)
 	case kind == "ConfigMap", kind == "Secret":
 		r.addData(res, kind == "Secret")
 	case filekind.IsWorkload(kind):
 		r.kubernetes.workloads = append(r.kubernetes.workloads, res)
-		r.checkFields(in, res.field("spec"), "containers.command", "containers.args", "initContainers.command", "initContainers.args")
+		r.checkFields(in, res.Get("spec").YAML(), "containers.command", "containers.args", "initContainers.command", "initContainers.args")
 	case grantingKind.MatchString(kind) && !groupOfRBAC.MatchString(group):
-		message := fmt.Sprintf("%s: the permissions in resources of kind %.40q are not read", in.place(res.node.Line), kind)
-		r.addGap(in, gap{message: message, text: canonical(res.node)})
+		message := fmt.Sprintf("%s: the permissions in resources of kind %.40q are not read", in.place(res.Line), kind)
+		r.addGap(in, gap{message: message, text: canonical(res.YAML())})
 	case !filekind.IsPlainResource(kind) && !filekind.IsPlainGroup(group):
 		r.kubernetes.unknown = append(r.kubernetes.unknown, res)
 		in.skipped = notUnderstood
-		in.addPassage(res.node.Line, Uncompared, fmt.Sprintf("a resource of kind %.40q, which is not read", kind), canonical(res.node))
-		r.checkFields(in, res.node)
+		in.addPassage(res.Line, Uncompared, fmt.Sprintf("a resource of kind %.40q, which is not read", kind), canonical(res.YAML()))
+		r.checkFields(in, res.YAML())
 	}
 }
 
@@ -150,32 +152,29 @@ func (r *reader) addData(res resource, isSecret bool) {
 	values := map[string]string{}
 	for _, section := range []string{"data", "stringData", "binaryData"} {
 		isEncoded := section == "binaryData" || (isSecret && section == "data")
-		var entries map[string]yaml.Node
-		if n := res.field(section); n.Decode(&entries) != nil {
-			r.addGap(res.file, gap{message: fmt.Sprintf("%s: %s is not read: want a mapping with each key once", res.file.place(n.Line), section)})
-		}
-		for _, key := range slices.Sorted(maps.Keys(entries)) {
-			n := new(entries[key])
-			if n.Alias != nil {
-				n = n.Alias
-			}
-			values[key] = n.Value
-			if decoded, err := base64.StdEncoding.DecodeString(n.Value); isEncoded && err == nil {
+		var err error
+		entries := res.Get(section).Checked(&err)
+		for key, n := range entries.Members() {
+			values[key] = n.Text()
+			if decoded, invalid := base64.StdEncoding.DecodeString(n.Text()); isEncoded && invalid == nil {
 				values[key] = string(decoded)
 			}
 			res.embedEntry(n, key, values[key], isSecret)
 		}
+		if err != nil {
+			r.addGap(res.file, gap{message: fmt.Sprintf("%s: %s is not read: want a mapping with each key once", entries.Place(), section)})
+		}
 	}
 	if !isSecret {
-		r.kubernetes.addConfigMap(res.name(), values)
+		r.kubernetes.addConfigMap(res.Name(), values)
 	}
 }
 
 var fileExtension = regexp.MustCompile(`\.(sh|py|ya?ml|json|csv|txt|conf|properties)$`)
 
-func (res resource) embedEntry(n *yaml.Node, key, text string, isSecret bool) {
+func (res resource) embedEntry(n kubefile.Node, key, text string, isSecret bool) {
 	line := n.Line
-	if n.Style == yaml.LiteralStyle || n.Style == yaml.FoldedStyle {
+	if style := n.YAML().Style; style == yaml.LiteralStyle || style == yaml.FoldedStyle {
 		line++
 	}
 	kind := filekind.Of(key, []byte(text))
@@ -188,7 +187,7 @@ func (res resource) embedEntry(n *yaml.Node, key, text string, isSecret bool) {
 		kind = filekind.Variables
 		text = key + "=" + text
 	}
-	res.file.embed(line, container.ConfigMapPath(res.name(), key), text, kind)
+	res.file.embed(line, container.ConfigMapPath(res.Name(), key), text, kind)
 }
 
 func (k *kubernetes) addConfigMap(name string, values map[string]string) {
@@ -205,14 +204,14 @@ func (k *kubernetes) addConfigMap(name string, values map[string]string) {
 func (r *reader) parsePods() {
 	configMaps := func(name string) map[string]string { return r.kubernetes.configMaps[name] }
 	for _, res := range r.kubernetes.workloads {
-		services, err := container.ParsePod(res.file.name(), res.node, configMaps)
+		services, err := container.ParsePod(res.file.name(), res.YAML(), configMaps)
 		if err != nil {
-			res.file.embed(res.node.Line, "", canonical(res.node), filekind.Runner)
+			res.file.embed(res.Line, "", canonical(res.YAML()), filekind.Runner)
 		}
 		for i := range services {
 			s := &services[i]
-			s.Name = res.name() + "/" + s.Name
-			namespace := res.field("metadata", "namespace").Value
+			s.Name = res.Name() + "/" + s.Name
+			namespace := res.Namespace()
 			r.processes = append(r.processes, &process{
 				Service: s, file: res.file, pod: res, namespace: namespace, project: fmt.Sprintf("the namespace %.100q", namespace),
 				mounted: slices.Sorted(maps.Values(s.Mounts)), settings: serverconfig.NodeSettings(s),

@@ -42,8 +42,12 @@ func (c candidate) parse(service string) (*serverconfig.File, error) {
 	if service == "" {
 		service = c.broker
 	}
+	options := serverconfig.Options{Service: service, Compare: true, Check: c.checkReference}
+	if c.hasKafkaResource() {
+		return serverconfig.FromResources(c.name(), c.clusterParts, options)
+	}
 	if c.node == nil {
-		return serverconfig.Parse(c.name(), c.text, serverconfig.Options{Service: service, Compare: true, Check: c.checkReference})
+		return serverconfig.Parse(c.name(), c.text, options)
 	}
 	if service != c.node.Name {
 		return nil, fmt.Errorf("--service: the broker %s of %s is not %q", c.node.Name, c.name(), service)
@@ -215,7 +219,7 @@ func (r *reader) recordCandidateUse(unused map[candidate]error, failure error) {
 func (r *reader) choose(candidates []candidate, service string) (unused map[candidate]error, _ error) {
 	r.useSettings(nil, "")
 	unused = map[candidate]error{}
-	var problems []error
+	var problems, patches []error
 	var first candidate
 	for _, c := range candidates {
 		config, err := c.config(service, r.options.Overrides)
@@ -225,6 +229,8 @@ func (r *reader) choose(candidates []candidate, service string) (unused map[cand
 			isRepeated := slices.ContainsFunc(problems, func(other error) bool { return other.Error() == err.Error() })
 			if !c.isNoBroker(err) && !isRepeated {
 				problems = append(problems, err)
+			} else if !isRepeated && c.hasKafkaResource() {
+				patches = append(patches, err)
 			}
 		case r.Config == nil:
 			first = c
@@ -236,6 +242,9 @@ func (r *reader) choose(candidates []candidate, service string) (unused map[cand
 	}
 	if service != "" && r.Config != nil { // the other files lack that broker
 		return unused, nil
+	}
+	if r.Config == nil && len(problems) == 0 { // Kafka's defaults must not stand in for a Kafka resource
+		problems = patches
 	}
 	return unused, errors.Join(problems...)
 }

@@ -157,14 +157,14 @@ func (r *reader) isSecretOfKafka(name string) bool {
 	if k.names == nil {
 		var texts []string
 		for _, res := range slices.Concat(k.clusters, k.unknown) {
-			texts = append(texts, canonical(res.node))
+			texts = append(texts, canonical(res.YAML()))
 		}
 		for _, user := range k.users {
 			texts = append(texts, user.authentication)
 		}
 		for _, p := range r.processes {
-			if p.pod.node != nil && (p.settings != nil || p.runsAccessScript()) {
-				texts = append(texts, canonical(p.pod.node))
+			if p.pod.Exists() && (p.settings != nil || p.runsAccessScript()) {
+				texts = append(texts, canonical(p.pod.YAML()))
 			}
 		}
 		for _, in := range r.inputs {

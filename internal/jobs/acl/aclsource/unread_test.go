@@ -148,12 +148,24 @@ func TestPartsOfAComposeProjectAreOneBroker(t *testing.T) {
 	}
 }
 
+func TestAKafkaResourceWithoutSettingsIsRefusedUnlessAnotherHasThem(t *testing.T) {
+	patch := strings.Replace(kafkaCR, "listeners", "x", 1)
+	tree(t, "alone/patch.yaml", patch, "both/patch.yaml", patch, "both/kafka.yaml", kafkaCR)
+	for _, name := range []string{"alone", "alone/patch.yaml"} {
+		if _, err := aclsource.Load(t.Context(), aclsource.Options{Files: []string{name}}); err == nil {
+			t.Errorf("%s was read with Kafka's defaults, want an error", name)
+		}
+	}
+	if from := load(t, "both").SettingsFrom; from != "both/kafka.yaml" {
+		t.Errorf("the settings are from %q, want both/kafka.yaml", from)
+	}
+}
+
 func TestKafkaUserThatStopsBeingAppliedIsADoubt(t *testing.T) {
 	user := kafkaUser("ann", "prod", "t")
 	tree(t, "old", kafkaCR+"---\n"+user, "other", kafkaCR+"---\n"+kafkaUser("ann", "test", "t"),
-		"unlabelled", kafkaCR+"---\n"+strings.Replace(user, "strimzi.io/cluster", "x", 1),
-		"patch", strings.Replace(kafkaCR, "listeners", "x", 1)+"---\n"+user)
-	for _, name := range []string{"other", "unlabelled", "patch"} {
+		"unlabelled", kafkaCR+"---\n"+strings.Replace(user, "strimzi.io/cluster", "x", 1))
+	for _, name := range []string{"other", "unlabelled"} {
 		if doubtOf(t, "old", name) == "" {
 			t.Errorf("%s: no doubt", name)
 		}

@@ -44,7 +44,7 @@ var (
 	labKey        = regexp.MustCompile(`(?m)^(nodes|subnets):`)
 	labContent    = regexp.MustCompile(`(?m)\bkind: *["']?(broker|kafka)\b|^(acls|acl-file|brokers|steps):`)
 	kindKey       = regexp.MustCompile(`(?m)^kind:`)
-	resourceKey   = regexp.MustCompile(`(?m)^[\s{-]*["']?apiVersion["']?: *["']?([\w.-]+/|v1|\{\{)|\bkind["']?: *["']?Kafka(User)?\b`)
+	resourceKey   = regexp.MustCompile(`(?m)^[\s{-]*["']?apiVersion["']? *: *["']?([\w.-]+\\?/|v1|\{\{)|\bkind["']? *: *["']?Kafka(User|NodePool)?\b`)
 	servicesKey   = regexp.MustCompile(`(?m)^["']?services["']?:`)
 	serviceField  = regexp.MustCompile(`\b(image|build|extends|environment|env_file|command|entrypoint|ports|volumes)["']?:`)
 	kustomizeText = regexp.MustCompile(`(?m)^apiVersion: *["']?kustomize\.config|^kind: *Kustomization|^patches\w*:` +

@@ -1,4 +1,4 @@
-package serverconfig
+package kubefile
 
 import (
 	"encoding/json"
@@ -14,9 +14,16 @@ var (
 	falseWord = regexp.MustCompile(`\A(n|N|no|No|NO|off|Off|OFF|false|False|FALSE)\z`)
 )
 
-// asInKubernetes returns a scalar as an operator gets it, after kubectl has converted the YAML to JSON. Helm prints
-// large numbers as 5.24288e+06, for example. A quoted scalar stays text.
-func asInKubernetes(n yaml.Node) string {
+// Value returns a scalar as an operator gets it, after kubectl has converted the YAML to JSON. Helm prints
+// large numbers as 5.24288e+06, for example. A quoted scalar stays text. Any other node gives "".
+func (n Node) Value() string {
+	if !n.IsScalar() {
+		return ""
+	}
+	return asInKubernetes(n.value)
+}
+
+func asInKubernetes(n *yaml.Node) string {
 	isPlain := n.Style == 0
 	switch {
 	case isPlain && trueWord.MatchString(n.Value):
@@ -35,15 +42,4 @@ func asInKubernetes(n yaml.Node) string {
 		return n.Value
 	}
 	return string(text)
-}
-
-// setScalar sets a property to the value that the operator gets.
-func (s *strimzi) setScalar(key string, n yaml.Node) {
-	scalar := s.get(n)
-	s.set(key, scalar.Value, n)
-	if value := asInKubernetes(scalar); value != scalar.Value {
-		setting := s.Settings[key]
-		setting.Value = value
-		s.Settings[key] = setting
-	}
 }

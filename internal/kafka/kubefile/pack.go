@@ -1,4 +1,4 @@
-package aclfile
+package kubefile
 
 import (
 	"bytes"
@@ -8,12 +8,12 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// packedNode is a compact encoding of a YAML tree without aliases, about as large as the tree's text. It drops comments
+// Packed is a compact encoding of a YAML tree without aliases, about as large as the tree's text. It drops comments
 // and column numbers.
-type packedNode []byte
+type Packed []byte
 
 // pack encodes a tree, and adds linesAbove to its line numbers.
-func pack(n *yaml.Node, linesAbove int) packedNode {
+func pack(n *yaml.Node, linesAbove int) Packed {
 	return bytes.Clone(appendNode(nil, n, linesAbove))
 }
 
@@ -34,7 +34,7 @@ func appendNode(dst []byte, n *yaml.Node, linesAbove int) []byte {
 }
 
 // unpack decodes the YAML tree that [pack] encoded.
-func (p packedNode) unpack() *yaml.Node { return (&unpacker{p}).readNode() }
+func (p Packed) unpack() *yaml.Node { return (&unpacker{p}).readNode() }
 
 // unpacker decodes the output of [appendNode].
 type unpacker struct{ remaining []byte }
@@ -69,18 +69,18 @@ func (u *unpacker) readText() string {
 	return text
 }
 
-// pack encodes a mapping without aliases.
-func (m *mapping) pack() packedNode {
+// Pack encodes a mapping without aliases.
+func (m *Mapping) Pack() Packed {
 	n := &yaml.Node{Kind: yaml.MappingNode}
-	for _, key := range m.keys {
-		n.Content = append(n.Content, key, m.values[key.Value])
+	for _, key := range m.Keys {
+		n.Content = append(n.Content, key, m.Values[key.Value])
 	}
 	return pack(n, 0)
 }
 
-// unpackMapping decodes a packed mapping, whose children are alternating keys and values.
-func (p packedNode) unpackMapping() mapping {
-	m := mapping{values: map[string]*yaml.Node{}}
+// Mapping decodes a packed mapping, whose children are alternating keys and values.
+func (p Packed) Mapping() Mapping {
+	m := Mapping{Values: map[string]*yaml.Node{}}
 	for pair := range slices.Chunk(p.unpack().Content, 2) {
 		m.add(pair[0], pair[1])
 	}

@@ -1,4 +1,4 @@
-package aclfile
+package kubefile
 
 import (
 	"bytes"
@@ -8,41 +8,19 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/base/yamltext"
 )
 
 const (
 	itemsLine    = "items:\n"
-	maxListItems = MaxACLs // a List with more items is not split, but parsed as a whole under the usual YAML limits
+	maxListItems = 500_000 // a List with more items is not split, but parsed as a whole under the usual YAML limits
 )
 
-// forEachDocument is like [yamlReader.forEachDocument], but saves memory on a Kubernetes List, whose node tree takes
-// many times the size of its text. It passes the List to f as a series of Lists with one item each, and packs the
-// KafkaUsers that each call of f adds. If the List cannot be split safely, it is passed to f as a whole.
-func (s *strimziReader) forEachDocument(text []byte, f func(root *yaml.Node)) {
-	items := kubernetesItems(text)
-	if items == nil {
-		s.yamlReader.forEachDocument(text, f)
-		return
-	}
-	for i := 0; i < len(items) && !s.stopped(); i++ {
-		item := items[i].unpack()
-		items[i] = nil // let the garbage collector free the packed item
-		list := &yaml.Node{Kind: yaml.MappingNode, Line: item.Line}
-		appendField(list, "items", &yaml.Node{Kind: yaml.SequenceNode, Line: item.Line, Content: []*yaml.Node{item}})
-		usersBefore := len(s.kafkaUsers.users)
-		s.visits = 0 // the limit on visits guards against aliases, which split items do not have
-		f(list)
-		for _, user := range s.kafkaUsers.users[usersBefore:] {
-			user.pack()
-		}
-	}
-}
-
-// kubernetesItems returns the items of a file that consists of one Kubernetes List. It returns nil if the file is
+// splitList returns the items of a file that consists of one Kubernetes List. It returns nil if the file is
 // anything else, or cannot be split safely.
-func kubernetesItems(text []byte) []packedNode {
-	if jsonStart.Match(bytes.TrimSpace(text)) {
+func splitList(text []byte) []Packed {
+	if BeginsAsJSON(text) {
 		return jsonItems(text)
 	}
 	return yamlItems(text)
@@ -70,14 +48,14 @@ func findItemsKey(list *yaml.Node) *yaml.Node {
 	return keys["items"]
 }
 
-// jsonItems is [kubernetesItems] for JSON.
-func jsonItems(text []byte) []packedNode {
+// jsonItems is [splitList] for JSON.
+func jsonItems(text []byte) []Packed {
 	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) || !json.Valid(text) {
 		return nil
 	}
-	p := jsonParser{lines: &lineCounter{text: text}, offset: bytes.IndexByte(text, '{') + 1, budget: maxYAMLItems}
+	p := jsonParser{lines: &textfile.LineCounter{Text: text}, offset: bytes.IndexByte(text, '{') + 1, budget: MaxItems}
 	list := &yaml.Node{Kind: yaml.MappingNode}
-	var items []packedNode
+	var items []Packed
 	for p.budget >= 0 && p.advanceToNext() {
 		key := p.parseValue()
 		p.advanceToNext() // skip the colon after the key
@@ -99,10 +77,10 @@ func jsonItems(text []byte) []packedNode {
 	return items
 }
 
-// yamlItems is [kubernetesItems] for YAML. It cuts the text at lines that look like the start of an item, and lets the
+// yamlItems is [splitList] for YAML. It cuts the text at lines that look like the start of an item, and lets the
 // parser confirm each cut: a cut inside quotes or brackets leaves a part that is not valid YAML. It also parses the
 // text around the items, with an empty list in their place, to confirm that the file is a Kubernetes List.
-func yamlItems(text []byte) []packedNode {
+func yamlItems(text []byte) []Packed {
 	head, body, found := bytes.Cut(text, []byte(itemsLine))
 	if !found || len(text) > MaxYAMLBytes {
 		return nil
@@ -123,7 +101,7 @@ func yamlItems(text []byte) []packedNode {
 	if !startsLine || key == nil || key.Line != linesAbove+1 {
 		return nil
 	}
-	items := make([]packedNode, len(parts))
+	items := make([]Packed, len(parts))
 	for i, part := range parts {
 		list := parseSingleDocument(slices.Concat([]byte(itemsLine), part))
 		// The mapping must have only the key "items" (Content[0]), whose value (Content[1]) has one item.
@@ -166,7 +144,7 @@ func cutItems(text []byte) (parts [][]byte, tail []byte) {
 // parseSingleDocument returns the root node of text, or nil unless text is exactly one valid YAML document without
 // aliases.
 func parseSingleDocument(text []byte) *yaml.Node {
-	if exceedsYAMLLimits(text) {
+	if CheckYAMLSize("", text) != nil {
 		return nil
 	}
 	var root *yaml.Node

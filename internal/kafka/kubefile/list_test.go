@@ -1,9 +1,9 @@
-package aclfile
+package kubefile
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -86,29 +86,30 @@ func kubectlList(tb testing.TB, output string, size int) string {
 	return fmt.Sprintf(frame, strings.Join(items, separator))
 }
 
-// strimziResult describes the ACLs, lines, messages and export of a file.
-func strimziResult(text string, split bool) string {
-	l := &loader{name: "f", set: NewSet(), kafkaUsers: &KafkaUsers{}}
-	s := &strimziReader{yamlReader: yamlReader{loader: l}}
-	documents := s.yamlReader.forEachDocument
-	if split {
-		documents = s.forEachDocument
+// describe returns all that a reader can see of the resources other than Lists.
+func describe(resources iter.Seq2[Resource, *Error]) string {
+	var out strings.Builder
+	var write func(n *yaml.Node)
+	write = func(n *yaml.Node) {
+		fmt.Fprintf(&out, "%d: %d %d %s %q %d\n", n.Line, n.Kind, n.Style, n.Tag, n.Value, len(n.Content))
+		for _, child := range n.Content {
+			write(child)
+		}
 	}
-	documents([]byte(text), func(root *yaml.Node) { s.readResource(root, 0) })
-	var out bytes.Buffer
-	for _, e := range l.entries {
-		fmt.Fprintln(&out, e.Line, e.Binding)
+	for r, err := range resources {
+		if r.HasItems && !r.IsItem && findItemsKey(r.YAML()) != nil {
+			continue
+		}
+		fmt.Fprintln(&out, r.Place(), r.Kind, r.IsItem, err)
+		write(r.YAML())
 	}
-	warnings, err := Export(&out, Strimzi, bindings(l.entries), Options{KafkaUsers: l.kafkaUsers, StrimziCluster: "new"})
-	fmt.Fprintln(&out, l.err(Strimzi), l.warnings, l.partialWarnings, warnings, err)
-	fmt.Fprintln(&out, l.kafkaUsers.CheckReplace(JSONLines, func(string) bool { return true }))
 	return out.String()
 }
 
 func wantSameAsWhole(t *testing.T, text string) {
 	t.Helper()
-	got := strimziResult(text, true)
-	if want := strimziResult(text, false); got != want {
+	got := describe(Read("f", []byte(text)))
+	if want := describe(readWhole("f", []byte(text))); got != want {
 		t.Fatalf("reading by item =\n%s\nwant\n%s\nfor\n%s", got, want, text)
 	}
 }
@@ -118,9 +119,8 @@ func TestAKubectlListIsReadByItem(t *testing.T) {
 	indented := "kind: KafkaUserList\nitems:\n  " + strings.ReplaceAll(kubectlUser+kubectlUser, "\n", "\n  ")
 	for _, text := range []string{kubectlList(t, "yaml", 5000), kubectlList(t, "json", 5000), indented} {
 		wantSameAsWhole(t, text)
-		file, err := Load(strings.NewReader(text), "users", "")
-		if err != nil || file.KafkaUsers.users[1].packedSpec == nil {
-			t.Errorf("Load(%.30q) = %v, want packed users", text, err)
+		if items := splitList([]byte(text)); len(items) < 2 {
+			t.Errorf("%.30q is split into %d items, want several", text, len(items))
 		}
 	}
 }
@@ -160,7 +160,7 @@ func TestAnEditedListGivesTheSameResultByItemAndAsAWhole(t *testing.T) {
 			}
 			text := strings.Join(edited, "\n")
 			wantSameAsWhole(t, text)
-			if kubernetesItems([]byte(text)) != nil {
+			if splitList([]byte(text)) != nil {
 				split++
 			}
 		}
