@@ -57,6 +57,8 @@ type labState struct {
 	// Sources is the result of [topology.Lab.ClientSources]. The owner cannot compute it, because Lab is stored
 	// without its scenario.
 	Sources int `json:"sources,omitempty"`
+	// FileLimits has those of the nodes, by name. They are not in Asked, so that a file's lines may move.
+	FileLimits map[string]topology.FileLimits `json:"fileLimits,omitempty"`
 	// CachedStarts and KafkaRecording are those of [Options].
 	CachedStarts   CachedStarts `json:"cachedStarts,omitempty"`
 	KafkaRecording string       `json:"kafkaRecording,omitempty"`

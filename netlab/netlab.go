@@ -201,6 +201,7 @@ func (dir labDir) startExisting(ctx context.Context, lab *topology.Lab, o Option
 // drops IPv6 from the topology if IPv6 is not available, and locates the release of each Kafka node.
 func (dir labDir) create(ctx context.Context, lab *topology.Lab, o Options) error {
 	state := &labState{Asked: lab, Lab: lab, Binary: o.Binary, Since: time.Now(), Sources: lab.ClientSources()}
+	state.FileLimits = fileLimitsOf(lab)
 	state.CachedStarts = o.CachedStarts
 	state.KafkaRecording = o.KafkaRecording
 	if o.Temporary {

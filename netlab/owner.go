@@ -311,6 +311,7 @@ func (o *Owner) prepareNode(n *topology.Node, ns *netns.Handle, kernelSocket str
 	}
 	p.restorePriority = o.restorePriority
 	p.kernelSocket = kernelSocket
+	p.fileLimits = o.state.FileLimits[n.Name]
 	p.cachedStarts = o.state.CachedStarts
 	if p.program, err = kind.command(o.dir, o.state, n); err != nil {
 		return nil, fmt.Errorf("prepare node %s: %w", n.Name, err)

@@ -33,6 +33,7 @@ type nodeProcess struct {
 	cgroupPath   cgroup
 	kernelSocket string // the path of the socket from which a broker reads the kernel's counts
 	cachedStarts CachedStarts
+	fileLimits   topology.FileLimits
 	// restorePriority, if not nil, keeps the program from inheriting the owner's raised priority.
 	restorePriority func() error
 
@@ -239,10 +240,7 @@ func (p *nodeProcess) waitUntilReady(ctx context.Context, progress func(string))
 	var reported string
 	err := pollUntil(ctx, func() (bool, error) {
 		if exited == nil || isClosed(exited) {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			return false, fmt.Errorf("node %s %w (%s)%s",
-				p.node.Name, ErrNodeExited, p.exitReason, logTailFrom(p.logPath(), logStart))
+			return false, cmp.Or(p.exceededFileLimit(logStart), p.exitError(logStart))
 		}
 		openPorts, err := listeningPorts(p.ns)
 		missingPorts = slices.DeleteFunc(slices.Clone(p.node.Ports), func(port uint16) bool { return openPorts[port] })
@@ -250,10 +248,14 @@ func (p *nodeProcess) waitUntilReady(ctx context.Context, progress func(string))
 			reported = text
 			progress(text)
 		}
-		if err != nil || len(missingPorts) > 0 || readyMessage == "" {
-			return len(missingPorts) == 0, err
+		isReady := len(missingPorts) == 0
+		if err == nil && isReady && readyMessage != "" {
+			isReady, err = logContains(p.logPath(), logStart, readyMessage)
 		}
-		return logContains(p.logPath(), logStart, readyMessage)
+		if err != nil || isReady {
+			return isReady, err
+		}
+		return false, p.exceededFileLimit(logStart)
 	})
 	switch {
 	case err != nil && ctx.Err() != nil && len(missingPorts) == 0:
@@ -264,6 +266,14 @@ func (p *nodeProcess) waitUntilReady(ctx context.Context, progress func(string))
 			p.node.Name, missingPorts, err, logTailFrom(p.logPath(), logStart))
 	}
 	return err
+}
+
+// exitError describes a program that has exited before it was ready.
+func (p *nodeProcess) exitError(logStart int64) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return fmt.Errorf("node %s %w (%s)%s%s",
+		p.node.Name, ErrNodeExited, p.exitReason, p.fewDescriptors(), logTailFrom(p.logPath(), logStart))
 }
 
 func waitingText(node string, missingPorts []uint16) string {
@@ -339,12 +349,13 @@ func logTail(path string) string { return logTailFrom(path, 0) }
 
 // logTailFrom is like logTail, without what comes before offset, such as the output of earlier starts.
 func logTailFrom(path string, offset int64) string {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return ""
-	}
-	text = text[min(offset, int64(len(text))):]
-	return formatTail(text, filepath.Base(filepath.Dir(path))+"/"+filepath.Base(path))
+	return formatTail(readLog(path, offset), filepath.Base(filepath.Dir(path))+"/"+filepath.Base(path))
+}
+
+// readLog returns a log from an offset on, or nil if it cannot be read.
+func readLog(path string, offset int64) []byte {
+	text, _ := os.ReadFile(path)
+	return text[min(offset, int64(len(text))):]
 }
 
 // formatTail formats the last lines of text as a suffix for an error message, in which label names their source.

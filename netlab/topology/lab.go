@@ -82,6 +82,8 @@ type Node struct {
 	Ports []uint16 `json:"ports"`
 	// OpenFiles is the soft and hard limit of file descriptors. If it is 0, the limit is inherited.
 	OpenFiles int `json:"openFiles,omitempty"`
+	// FileLimits says which of OpenFiles and the heap in Env are the config-file's. netlab.Localize sets it.
+	FileLimits FileLimits `json:"-"`
 
 	// Spare are addresses that the node does not have at present, but may move to. They are in its certificate from the
 	// start, but are not reachable before the move.

@@ -46,14 +46,10 @@ func readHostLimits() (Limits, error) {
 	if memory.MemAvailableBytes == nil {
 		return Limits{}, errors.New("read the available memory: /proc/meminfo has no MemAvailable")
 	}
-	var descriptors unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &descriptors); err != nil {
-		return Limits{}, fmt.Errorf("read the file descriptor limit: %w", err)
-	}
 	return Limits{
 		CPUs:        float64(runtime.NumCPU()), // which honours the affinity
 		Memory:      int64(*memory.MemAvailableBytes),
-		Descriptors: int64(min(descriptors.Max, Unlimited)),
+		Descriptors: MaxDescriptors(),
 		Threads:     hostThreads(),
 	}, nil
 }
@@ -88,6 +84,13 @@ func (l *Limits) lowerTo(group cgroup) {
 	if pids := group.numbers("pids.max", "pids.current"); len(pids) == 2 {
 		l.Threads = min(l.Threads, max(pids[0]-pids[1], 0))
 	}
+}
+
+// MaxDescriptors returns the hard limit on this process's file descriptors. It can give no child a higher one.
+func MaxDescriptors() int64 {
+	var limit unix.Rlimit
+	_ = unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) // it fails only for an invalid argument
+	return int64(min(limit.Max, Unlimited))
 }
 
 // FreeDescriptors returns how many more file descriptors this process may open under its soft limit.

@@ -40,7 +40,7 @@ func usableByCauses() map[string][]string {
 		module + "/broker/acl":                  all,
 		module + "/broker/protocol":             {"DescribeLimitsResponse*", "NoLimit", "Scope*"},
 		module + "/internal/base/outcome":       all,
-		module + "/internal/base/textfmt":       {"Plural", "Printable"},
+		module + "/internal/base/textfmt":       {"Bytes", "Plural", "Printable"},
 		module + "/internal/kafka/principal":    {"Anonymous"},
 		module + "/internal/observe":            {"Broker", "Listener", "Tightest"},
 		module + "/internal/step/condition":     all,
@@ -52,7 +52,7 @@ func usableByCauses() map[string][]string {
 		},
 		module + "/netlab/topology": {
 			"Action*", "Broker", "Check", "Clients", "ConfigChange", "DefaultEntity", "Endpoint", "Engine", "Exec",
-			"Kafka", "Lab", "LinkChange", "Node", "Origin", "Position",
+			"FileLimit", "Kafka", "Lab", "LinkChange", "Node", "Origin", "Position",
 		},
 		module + "/scenarios/fleet": {
 			"*Latency", "Behaviour", "Consume", "Count*", "Produce", "Protocol", "ReauthFailed", "TLSFailed",

@@ -24,6 +24,8 @@ type Resources struct {
 	// they may be incomplete.
 	JVMOptions    []string
 	JVMOptionsErr error
+	// IsNative is set for an image without a JVM, which does not read the JVM's options.
+	IsNative bool
 
 	heapPercent float64    // of Memory; 0 unless Heap follows from that
 	largestHeap int64      // that heapPercent gives; 0 for any
@@ -40,6 +42,9 @@ type Limit struct {
 	fromDotEnv bool
 	template   string // see [Setting.Template]
 }
+
+// Resources returns the limits that the file states.
+func (f *File) Resources() Resources { return f.resources }
 
 // ResourcesOf returns the limits that the file of a configuration states.
 func ResourcesOf(c *Config) Resources {
@@ -109,7 +114,8 @@ func containerResources(s *container.Service) Resources {
 	r.readJVMOptions(s.Variables)
 	r.checkUnreadOfService(s)
 	r.checkPlaceholders(s.Variables)
-	runsKafkasScript := apacheImage.MatchString(s.Image.Value) && !nativeImage.MatchString(s.Image.Value)
+	r.IsNative = nativeImage.MatchString(s.Image.Value)
+	runsKafkasScript := apacheImage.MatchString(s.Image.Value) && !r.IsNative
 	mayStateHeapElsewhere := s.Built || s.AbsentEnvFile != ""
 	if runsKafkasScript && !mayStateHeapElsewhere {
 		r.DefaultHeap = Limit{Value: 1 << 30, Source: "the default of Kafka's start script"}

@@ -111,23 +111,22 @@ func (u *Untested) addUnapplied(lab *topology.Lab, n *topology.Node) {
 	}
 }
 
-// addDeployment lists what a node's config-file states beside its configs.
+// addDeployment lists what a node's config-file states beside its configs, and the node runs without.
 func (u *Untested) addDeployment(n *topology.Node) {
 	add := func(key, place, reason string) {
 		u.NotApplied = appendNew(u.NotApplied, []FileKey{{Key: key, Place: place, Reason: reason}})
 		u.addSubject(key)
 	}
-	remedies := map[string]string{
-		serverconfig.HeapKey:   "set KAFKA_HEAP_OPTS under env of a Kafka node",
-		serverconfig.NofileKey: "set open-files on the node",
-		serverconfig.QuotasKey: "add a quota step",
-	}
-	file := FileOf(n)
-	stated := file.Fields()
-	for _, key := range slices.Sorted(maps.Keys(remedies)) {
-		if s, isStated := stated[key]; isStated {
-			add(strings.TrimSuffix(strings.TrimPrefix(key, "spec.kafka."), ".type"), s.Where, "not applied by a lab; "+remedies[key])
+	addLimit := func(key string, limit topology.FileLimit) {
+		if limit.WhyNot != "" {
+			add(key, limit.Place, limit.WhyNot)
 		}
+	}
+	addLimit("heap", n.FileLimits.Heap)
+	addLimit("nofile", n.FileLimits.OpenFiles)
+	file := FileOf(n)
+	if quotas, isStated := file.Fields()[serverconfig.QuotasKey]; isStated {
+		add("quotas", quotas.Where, "not applied by a lab; add a quota step")
 	}
 	if version := file.Release.Version; version != "" && !strings.HasPrefix(n.Version+".", version+".") {
 		add("version", file.Release.Place(), "not applied by a lab; use --target kafka:VERSION")

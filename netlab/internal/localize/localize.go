@@ -49,6 +49,7 @@ func Lab(written *topology.Lab, findKafka func(*topology.Node) (kafkahome.Home, 
 		n.replaceStores()
 		n.dropUnresolved()
 		n.takePasswords()
+		n.applyLimits()
 	}
 	// The users' passwords are final only after all files have been read.
 	for _, n := range withFiles {

@@ -78,10 +78,19 @@ func (b *Book) Seed(ctx context.Context, lab *netlab.Lab, file *topology.Lab) er
 		}
 		seeded[node.ClusterName()] = true
 		if err := b.seedNode(ctx, lab, node, file); err != nil {
-			return fmt.Errorf("prepare %s: %w", node.Name, err)
+			return fmt.Errorf("prepare %s: %w%s", node.Name, err, descriptorOrigin(file.NodeNamed(node.Name), err))
 		}
 	}
 	return nil
+}
+
+// descriptorOrigin ends an error about a broker's file descriptors with their limit, if that is its config-file's.
+func descriptorOrigin(node *topology.Node, err error) string {
+	limit := node.FileLimits.OpenFiles
+	if !limit.IsApplied() || !strings.Contains(err.Error(), "file descriptors") {
+		return ""
+	}
+	return fmt.Sprintf(" Its nofile is %d (%s); open-files of the node replaces that", limit.Value, limit.Place)
 }
 
 // seedNode creates the topics, users and ACLs through one broker, and waits until the broker has applied the ACLs. It

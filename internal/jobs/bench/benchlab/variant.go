@@ -11,9 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
-	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/base/tlsparams"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkahome"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
@@ -82,9 +80,8 @@ func (v *Variant) buildTopology(name string) (*topology.Lab, error) {
 	if product.IsKafka() {
 		node.Env = v.jvmVariables()
 	}
-	var own unix.Rlimit
 	// A higher limit than this process may have cannot be set. A run that reaches the lower one names it.
-	if unix.Getrlimit(unix.RLIMIT_NOFILE, &own) == nil && uint64(v.Base.OpenFiles) < own.Max {
+	if int64(v.Base.OpenFiles) <= machine.MaxDescriptors() {
 		node.OpenFiles = v.Base.OpenFiles
 	}
 	file := &topology.File{
@@ -100,10 +97,9 @@ var collectorOption = regexp.MustCompile(`\A-XX:\+Use\w+GC\z`)
 func (v *Variant) jvmVariables() map[string]topology.Text {
 	variables := map[string]topology.Text{}
 	if v.Heap > 0 {
-		heap := textfmt.JavaBytes(v.Heap)
-		variables["KAFKA_HEAP_OPTS"] = topology.Text("-Xms" + heap + " -Xmx" + heap)
-	} else if os.Getenv("KAFKA_HEAP_OPTS") == "" {
-		variables["KAFKA_HEAP_OPTS"] = "-Xms1G -Xmx1G" // the default of kafka-server-start.sh
+		variables[kafkahome.HeapVariable] = topology.Text(kafkahome.HeapOptions(v.Heap))
+	} else if os.Getenv(kafkahome.HeapVariable) == "" {
+		variables[kafkahome.HeapVariable] = "-Xms1G -Xmx1G" // the default of kafka-server-start.sh
 	}
 	if len(v.Base.JVMOptions) == 0 {
 		return variables

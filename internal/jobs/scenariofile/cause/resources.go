@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/verdict"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -14,15 +15,22 @@ func outOfMemory(e *Evidence) []verdict.Finding {
 	var found []verdict.Finding
 	for _, name := range slices.Sorted(maps.Keys(e.Nodes)) {
 		if how := e.Nodes[name].OutOfMemory; how != "" {
-			found = append(found, newFinding(verdict.CauseMemory, name, nil, nil, name+" is out of memory: "+how))
+			place := heapSentence(e.Plan.Lab.NodeNamed(name).FileLimits.Heap)
+			found = append(found, newFinding(verdict.CauseMemory, name, nil, nil, name+" is out of memory: "+how, place))
 		}
 	}
 	return found
 }
 
-// outOfDescriptors names the brokers that have reached the file's open-files.
+func heapSentence(heap topology.FileLimit) string {
+	if !heap.IsApplied() {
+		return ""
+	}
+	return fmt.Sprintf("Its heap of %s is from %s", textfmt.Bytes(heap.Value), heap.Place)
+}
+
+// outOfDescriptors names the brokers that have reached their open-files, or the nofile of their config-file.
 func outOfDescriptors(e *Evidence) []verdict.Finding {
-	const key = "open-files"
 	var found []verdict.Finding
 	for _, name := range slices.Sorted(maps.Keys(e.Brokers)) {
 		n := e.Plan.Lab.NodeNamed(name)
@@ -33,6 +41,10 @@ func outOfDescriptors(e *Evidence) []verdict.Finding {
 		what := DescriptorNote(n, n.OpenFiles)
 		if len(harmed) > 0 {
 			what = harmed.Who() + " could not connect: " + what
+		}
+		key := "open-files"
+		if n.FileLimits.OpenFiles.IsApplied() {
+			key = "nofile" // the note has its place
 		}
 		place := keySentence(e.Plan.File.Scenario.NodeKey(name, key))
 		f := newFinding(verdict.CauseLimit, key, harmed, nil, what, place)
@@ -45,11 +57,13 @@ func outOfDescriptors(e *Evidence) []verdict.Finding {
 
 // DescriptorNote says that a broker has run out of file descriptors, and whose limit that is.
 func DescriptorNote(n *topology.Node, limit int) string {
-	note := fmt.Sprintf("%s ran out of file descriptors: the limit of this machine is %d", n.Name, limit)
-	if n.OpenFiles > 0 {
-		note = fmt.Sprintf("%s ran out of file descriptors: open-files is %d", n.Name, n.OpenFiles)
+	whose := fmt.Sprintf("the limit of this machine is %d", limit)
+	if ofFile := n.FileLimits.OpenFiles; ofFile.IsApplied() {
+		whose = fmt.Sprintf("nofile is %d (%s)", ofFile.Value, ofFile.Place)
+	} else if n.OpenFiles > 0 {
+		whose = fmt.Sprintf("open-files is %d", n.OpenFiles)
 	}
-	return note + ". Apache Kafka can exit there"
+	return fmt.Sprintf("%s ran out of file descriptors: %s. Apache Kafka can exit there", n.Name, whose)
 }
 
 // isExhausted reports whether a broker has run out of memory or file descriptors.

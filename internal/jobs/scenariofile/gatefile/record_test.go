@@ -266,7 +266,7 @@ func TestAProductionFileHasANoteAndWarnsOnlyOfUnknownKeys(t *testing.T) {
 	for _, k := range p.Untested.NotApplied {
 		keys = append(keys, k.Key)
 	}
-	want := []string{"compression.type", offsetsKey, "heap", "nofile", "version"}
+	want := []string{"compression.type", offsetsKey, "heap", "version"}
 	if len(p.Warnings) != 1 || !slices.Equal(keys, want) || len(p.Untested.Notes()) != 1 {
 		t.Errorf("warnings = %q, not applied = %q, want one warning, a note and %q", p.Warnings, keys, want)
 	}
