@@ -147,7 +147,7 @@ func TestLintFindsStrayQuotesVariablesAndListsInNames(t *testing.T) {
 	for name, want := range map[string]string{
 		"'CN=shop,O=Example'": "User:CN=shop,O=Example", `CN=shop,O=Example"`: "User:CN=shop,O=Example", "CN=shop'": "User:CN=shop",
 		"“ann”": "User:ann", "ops'": "User:ops", "ann\u200b": "User:ann", "$USER": variable, "CN=${name}": variable, "<name>": variable,
-		"ann,bob": list, "CN=a;User:CN=b": list, "User:ann": list,
+		"ann,bob": list, "CN=a;User:CN=b": list, "User:ann": "User:ann", "User:ann;User:bob": list,
 		"CN=O'Brien": "", `CN=Bob \"B\"`: "", `CN=5\"`: "", "CN=a,O=Teachers'": "", "CN=a,O=“Acme”": "", "CN='a'": "", "o'brien": "",
 		"HOST$": "", `Doe\, J`: "", "$ConnectionString": "", "CN=a,OU=b": "",
 	} {

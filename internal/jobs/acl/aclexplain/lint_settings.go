@@ -17,7 +17,9 @@ func LintSettings(s *aclsource.Setup) LintResult {
 	l := &linter{Setup: s, cluster: clusterPolicy(s)}
 	c := s.Config
 	l.openCluster()
-	l.superUserNames()
+	for _, u := range UnmatchedSuperUsers(s) {
+		l.ofSetting(audit.WhoPattern, "super.users", u.Text, u.Instead)
+	}
 	switch {
 	case !c.ListenersSet:
 		l.note("Not checked without the listeners of --properties: the authorizer, the permissions of brokers, and which principals clients can have.")

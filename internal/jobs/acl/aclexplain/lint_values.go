@@ -29,6 +29,8 @@ func mistyped(prefix, name string) (why, instead string) {
 		return "the name has a variable that was not expanded", "the variable's value"
 	case strayQuote.MatchString(name):
 		return "the quote is part of the name", prefix + strings.Trim(name, "'`‘’\"“”„")
+	case strings.HasPrefix(name, "User:") && !valueList.MatchString(name[len("User:"):]):
+		return "the name itself begins with User:, which Kafka does not remove", prefix + name[len("User:"):]
 	case valueList.MatchString(name):
 		return "Kafka takes all of this as one name, not as a list", "one ACL for each name"
 	case bare != name:
@@ -37,24 +39,30 @@ func mistyped(prefix, name string) (why, instead string) {
 	return "", ""
 }
 
-// superUserNames reports the entries of super.users that are mistyped, or that no client can be.
-func (l *linter) superUserNames() {
-	for _, who := range slices.Sorted(maps.Keys(l.SuperUsers)) {
+// UnmatchedSuperUser is an entry of super.users that has no effect. Text and Instead are those of its finding.
+type UnmatchedSuperUser struct{ Principal, Text, Instead string }
+
+// UnmatchedSuperUsers returns the entries of super.users that are mistyped, or that no client can be.
+func UnmatchedSuperUsers(s *aclsource.Setup) []UnmatchedSuperUser {
+	var all []UnmatchedSuperUser
+	for _, who := range slices.Sorted(maps.Keys(s.SuperUsers)) {
 		kind, name, _ := acl.SplitPrincipal(who)
 		why, _ := mistyped("", name)
 		if kind != "User" && strings.HasSuffix(kind, "User") {
 			why = "the characters before User are part of its type"
 		}
-		if why != "" {
-			l.ofSetting(audit.WhoPattern, "super.users", fmt.Sprintf("has %q, which matches no client: %s", who, why),
-				"User:name entries between semicolons, without quotes (in Strimzi, names without User:)")
-			continue
+		instead := "User:name entries between semicolons, without quotes (in Strimzi, names without User:)"
+		if why == "" && s.Config.ListenersSet {
+			why, instead = impossibleFor(s.Config.ForClient(who), who, true)
 		}
-		if why, instead := impossibleFor(l.Config.ForClient(who), who, true); why != "" && l.Config.ListenersSet {
-			l.ofSetting(audit.WhoPattern, "super.users", fmt.Sprintf("has %q, which matches no client: %s", who, why),
-				cmp.Or(instead, "the principal that the client gets on its listener"))
+		if why != "" {
+			all = append(all, UnmatchedSuperUser{
+				Principal: who, Text: fmt.Sprintf("has %q, which matches no client: %s", who, why),
+				Instead: cmp.Or(instead, "the principal that the client gets on its listener"),
+			})
 		}
 	}
+	return all
 }
 
 // namesAndGroups reports mistyped names of resources other than topics, whose names package audit checks. It remarks once on each
