@@ -16,7 +16,23 @@ func (c *checker) checkDeployment() {
 		c.add(Mistake{Key: r.Key, Place: r.Where, Text: r.Why})
 	}
 	c.checkMissingRoles()
-	c.checkPorts()
+	if c.file.Container != nil {
+		c.checkPorts()
+		c.checkOtherServices()
+		c.checkDataVolume()
+	}
+}
+
+// checkDataVolume finds a volume for the image's data that Kafka does not write to.
+func (c *checker) checkDataVolume() {
+	const key, synonym = "log.dirs", "log.dir"
+	volume, logDirs := c.file.UnusedDataVolume()
+	if volume != "" && c.isFromFile(key) && c.isFromFile(synonym) { // an override names a directory of the lab
+		c.add(Mistake{
+			Key: key, Place: logDirs.Where, Override: emptied(key),
+			Text: "a new container would have no records: the volume is at " + volume + ", but Kafka writes to " + logDirs.Value,
+		})
+	}
 }
 
 // checkMissingRoles finds a container of Kafka 4 that is not configured for KRaft.

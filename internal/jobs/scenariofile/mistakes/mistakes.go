@@ -83,7 +83,7 @@ func Find(lab *topology.Lab) List {
 		c.checkValues()
 		c.checkBounds()
 		c.checkReplicas()
-		c.checkLockout()
+		c.checkSuperUsers()
 		for _, m := range c.found {
 			isSame := func(other Mistake) bool { return other.Unchecked == m.Unchecked && other.String() == m.String() }
 			if !slices.ContainsFunc(all, isSame) {

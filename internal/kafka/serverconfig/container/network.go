@@ -39,6 +39,17 @@ func (p *project) addNetwork(s *Service, fields any) {
 	}
 }
 
+// HostNames returns the names under which other services of its Compose file reach a service.
+func (s *Service) HostNames() []string {
+	names := []string{s.Name}
+	for path, v := range s.Network {
+		if path == "hostname" || path == "container_name" || strings.HasSuffix(path, ".aliases") {
+			names = append(names, strings.Split(v.Value, ",")...)
+		}
+	}
+	return names
+}
+
 // listText returns a scalar, or the sorted items of a list with commas between them.
 func listText(value any) string {
 	items, isList := value.([]any)
