@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
@@ -55,12 +56,18 @@ func (s *Set) writeUsers(line printer, existing []topology.User) {
 	}
 }
 
+// writeACLs writes none for a super user of the file, because they would hide the loss of that entry.
 func (s *Set) writeACLs(line printer) {
-	if s.config.Authorizer == "" {
+	superUsers, _ := acl.ParseSuperUsers(s.config.SuperUsers) // validating the scenario reports the error
+	needACLs := slices.DeleteFunc(slices.Clone(s.applications), func(a *application) bool {
+		_, isSuperUser := superUsers[a.principal]
+		return isSuperUser
+	})
+	if s.config.Authorizer == "" || len(needACLs) == 0 {
 		return
 	}
 	line("acls:")
-	for _, a := range s.applications {
+	for _, a := range needACLs {
 		who := textfmt.YAMLQuote(a.principal)
 		line(`  - {principal: %s, operation: WRITE, resource: "Topic:%s"}`, who, a.topic())
 		line(`  - {principal: %s, operation: READ, resource: "Topic:%s"}`, who, a.topic())
