@@ -125,6 +125,8 @@ func (n *node) addLogins() {
 	for _, l := range n.saslListeners() {
 		if passwords := n.filePasswords(l); passwords != nil {
 			n.addPlainUsers(l, passwords)
+		} else {
+			n.testStatedPasswords(l)
 		}
 		if slices.Contains(n.mechanisms(l), oauthBearer) && n.Config[n.jaasKey(l, oauthBearer)] == "" {
 			n.setJAAS(l, oauthBearer, jaas.OAuthBearerLoginModule+" required;")

@@ -24,6 +24,7 @@ var mistakes = []struct{ name, edit, key string }{
 	{"the inter-broker listener is not advertised", "advertised.listeners=CLIENTS://kafka1.invalid:9094", "inter.broker.listener.name"},
 	{"a lockout", authorizer + "\nsuper.users=User:admin", "super.users"},
 	{"a comma in super.users", authorizer + "\nsuper.users=User:admin,User:ANONYMOUS", "super.users"},
+	{"a quote in super.users", authorizer + "\nsuper.users=User:ANONYMOUS;User:'app'", "super.users"},
 	{"a ZooKeeper authorizer", "authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nallow.everyone.if.no.acl.found=true", "authorizer.class.name"},
 	{"an empty limit", "max.connections=", "max.connections"},
 	{"an empty number that only Kafka reads", "num.replica.fetchers=", "num.replica.fetchers"},
@@ -184,4 +185,163 @@ func TestTheGatesACLsCanClearALockout(t *testing.T) {
 	g := newGate(t, edited(healthy, authorizer))
 	g.replace("acls:\n", "acls:\n  - {principal: 'User:ANONYMOUS', operation: ALL, resource: Cluster}\n")
 	g.expectNothingUnchecked()
+}
+
+const (
+	// withShop is a healthy Compose file in which the service shop is a client.
+	withShop = `services:
+  shop:
+    image: example/shop
+    environment: {BOOTSTRAP: "kafka:9092"}
+  kafka:
+    image: apache/kafka:4.1.1
+    volumes: ["data:/var/lib/kafka/data"]
+    environment:
+      KAFKA_NODE_ID: 1
+      KAFKA_PROCESS_ROLES: broker,controller
+      KAFKA_CONTROLLER_QUORUM_VOTERS: 1@kafka:9093
+      KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
+      KAFKA_LISTENERS: PLAINTEXT://:9092,CONTROLLER://:9093
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka:9092
+      KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 1
+      KAFKA_LOG_DIRS: /var/lib/kafka/data
+volumes: {data: {}}
+`
+	shopsVariable = `environment: {BOOTSTRAP: "kafka:9092"}`
+	dataVolume    = `"data:/var/lib/kafka/data"`
+	apacheImage   = "image: apache/kafka:4.1.1"
+	logDirsLine   = "      KAFKA_LOG_DIRS: /var/lib/kafka/data\n"
+
+	withSuperUser = resource + "    authorization: {type: simple, superUsers: [ANONYMOUS]}\n"
+)
+
+var (
+	advertisesLoopback = changed(withShop, "PLAINTEXT://kafka:9092", "PLAINTEXT://localhost:9092")
+	withHostListener   = changed(withShop, "//:9092", "//:9092,HOST://:9094", "//kafka:9092", "//kafka:9092,HOST://localhost:9094\n"+
+		"      KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT,CONTROLLER:PLAINTEXT")
+	writesElsewhere = changed(withShop, "DIRS: /var/lib/kafka/data", "DIRS: /opt/logs")
+	withoutLogDirs  = changed(withShop, logDirsLine, "")
+)
+
+func withBitnami(compose string) string {
+	return strings.NewReplacer("apache/kafka:4.1.1", "bitnami/kafka:4.0.0", "KAFKA_", "KAFKA_CFG_",
+		dataVolume, `"data:/bitnami/kafka"`).Replace(compose)
+}
+
+func TestPastingDoesNotClearAMistakeOfADeployment(t *testing.T) {
+	for _, c := range []struct{ name, before, after, key string }{
+		{"loopback for another service", withShop, advertisesLoopback, "advertised.listeners"},
+		{"the host's listener for another service", withHostListener, changed(withHostListener, `"kafka:9092"`, `"kafka:9094"`), "advertised.listeners"},
+		{
+			"loopback for a command", withShop,
+			changed(advertisesLoopback, shopsVariable, "command: kafka-topics --bootstrap-server kafka:9092 --list"), "advertised.listeners",
+		},
+		{
+			"loopback under an alias", withShop,
+			changed(advertisesLoopback, `"kafka:9092"`, `"PLAINTEXT://bus:9092"`, apacheImage, apacheImage+"\n    networks: {default: {aliases: [a, bus]}}"),
+			"advertised.listeners",
+		},
+		{"logs beside the volume", withShop, writesElsewhere, "log.dirs"},
+		{"logs in a directory of a similar name", withShop, changed(withShop, "DIRS: /var/lib/kafka/data", "DIRS: /var/lib/kafka/data2"), "log.dirs"},
+		{"the default directory of Apache's image", withShop, withoutLogDirs, "log.dirs"},
+		{"a mount of the parent", withShop, changed(withoutLogDirs, dataVolume, `"./kafka:/var/lib/kafka/:rw"`), "log.dirs"},
+		{"the default of confluent-local", withShop, changed(withoutLogDirs, apacheImage, "image: confluentinc/confluent-local:8.1.0"), "log.dirs"},
+		{"logs beside Bitnami's volume", withShop, withBitnami(withShop), "log.dirs"},
+		{"Strimzi's super user with a type", withSuperUser, changed(withSuperUser, "[ANONYMOUS]", `["User:ANONYMOUS"]`), "super.users"},
+		{"a super user that no listener gives", withSuperUser, changed(withSuperUser, "[ANONYMOUS]", "[ANONYMOUS, admin]"), "super.users"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if fresh := newGate(t, c.after).plan(); len(fresh.Mistakes) != 1 {
+				t.Errorf("mistakes of a new gate = %v, want one", fresh.Mistakes)
+			}
+			g := newGate(t, c.before)
+			g.expectNothingUnchecked()
+			g.write("config", c.after)
+			g.accept(g.plan().Untested.Differences.Edits())
+			p := g.plan()
+			if len(p.Mistakes) != 1 || p.Mistakes[0].Key != c.key || !slices.Equal(p.Unchecked, p.Mistakes.Lines()) {
+				t.Fatalf("mistakes = %v, unchecked = %q, want only one of %s", p.Mistakes, p.Unchecked, c.key)
+			}
+			g.override(p.Mistakes[0].Override)
+			g.expectNothingUnchecked()
+		})
+	}
+}
+
+func TestHealthyServicesAndVolumesHaveNoMistake(t *testing.T) {
+	files := map[string]string{
+		"loopback for the host":         withHostListener,
+		"both listeners in a client":    changed(withHostListener, `"kafka:9092"`, `"kafka:9094,kafka:9092"`),
+		"a broker on the host":          changed(advertisesLoopback, apacheImage, apacheImage+"\n    network_mode: host"),
+		"a client on the host":          changed(advertisesLoopback, "shop:\n", "shop:\n    network_mode: host\n"),
+		"a client in the same network":  changed(advertisesLoopback, "shop:\n", "shop:\n    network_mode: service:kafka\n"),
+		"a proxy":                       changed(advertisesLoopback, "shop:\n", "shop:\n    ports: ['9092:1234']\n"),
+		"a wait for the port":           changed(advertisesLoopback, "BOOTSTRAP", "WAIT_FOR_KAFKA"),
+		"a command that tests the port": changed(advertisesLoopback, shopsVariable, "command: wait-for kafka:9092"),
+		"a client of another host":      changed(advertisesLoopback, `"kafka:9092"`, `"other-kafka:9092"`),
+		"a client of another port":      changed(advertisesLoopback, `"kafka:9092"`, `"kafka:90921"`),
+
+		"no data volume":              changed(writesElsewhere, dataVolume, `"./secrets:/etc/kafka/secrets"`),
+		"an anonymous volume":         changed(writesElsewhere, dataVolume, "/var/lib/kafka/data"),
+		"a second volume":             changed(writesElsewhere, dataVolume, dataVolume+`, {type: bind, source: ./logs, target: /opt}`),
+		"a volume from a variable":    changed(writesElsewhere, dataVolume, dataVolume+`, "${MORE}"`),
+		"a directory from a variable": changed(writesElsewhere, "/opt/logs", "/${LOGS}"),
+		"one of two directories":      changed(writesElsewhere, "/opt/logs", "/opt/logs,/var/lib/kafka/data/b"),
+		"log.dir":                     changed(withShop, "KAFKA_LOG_DIRS", "KAFKA_LOG_DIR"),
+		"the default of cp-kafka":     changed(withoutLogDirs, apacheImage, "image: confluentinc/cp-kafka:8.1.0"),
+		"the default of Bitnami":      withBitnami(withoutLogDirs),
+		"a command":                   changed(writesElsewhere, apacheImage, apacheImage+"\n    command: /start.sh"),
+	}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		t.Run(name, func(t *testing.T) { newGate(t, files[name]).expectNothingUnchecked() })
+	}
+}
+
+func TestAGateFailsOnceItsClientsAreNoSuperUsers(t *testing.T) {
+	t.Parallel()
+	g := newGate(t, withSuperUser)
+	g.run(0)
+	g.write("config", changed(withSuperUser, ", superUsers: [ANONYMOUS]", ""))
+	g.accept(g.plan().Untested.Differences.Edits())
+	g.replace("100%}\n", "100%}\n    timeout: 3s\n")
+	g.run(1)
+}
+
+// gateWithPassword returns a gate whose user app states a password, for a JAAS config with these options.
+func gateWithPassword(t *testing.T, options string) *gate {
+	t.Helper()
+	g := newGate(t, composeOf("4.4.0"))
+	g.replace("app: {}", "app: {password: first-secret}")
+	g.write("config", composeOf("4.4.0", plainKey+"="+changed(plainModule, `user_app="MARKER"`, options)))
+	g.accept(g.plan().Untested.Differences.Edits())
+	return g
+}
+
+func TestAStatedPasswordIsTestedUnlessItsOwnEntryHasAVariable(t *testing.T) {
+	for options, status := range map[string]int{
+		`user_app="first-secret" user_ops="${OPS}"`: 0,
+		`user_app="first-${APP}" user_ops="MARKER"`: 0,
+		`user_${NAME}="MARKER"`:                     0,
+		`user_app="MARKER" user_ops="${OPS}"`:       1,
+		`user_app="MARKER" user_${NAME}=${OPS}`:     1,
+		`${OTHERS} ${MORE} user_app="MARKER"`:       1,
+		`user_ops="${OPS}"`:                         1,
+	} {
+		t.Run(strings.ReplaceAll(options, "MARKER", "wrong"), func(t *testing.T) {
+			t.Parallel()
+			g := gateWithPassword(t, options)
+			if status != 0 {
+				g.replace("100%}\n", "100%}\n    timeout: 3s\n")
+			}
+			g.runWithoutMarker(status)
+		})
+	}
+}
+
+func TestLongKafkaTestsAStatedPasswordBesideAVariable(t *testing.T) {
+	needKafka(t)
+	gateWithPassword(t, `user_app="first-secret" user_ops="${OPS}"`).run(0, "--target=kafka")
+	g := gateWithPassword(t, `user_app="MARKER" user_ops="${OPS}"`)
+	g.replace("100%}\n", "100%}\n    timeout: 10s\n")
+	g.runWithoutMarker(1, "--target=kafka")
 }
