@@ -20,14 +20,8 @@ import (
 // readFile reads a broker's configuration in any supported format into l.settings, and opens the JAAS file that the
 // configuration names, if any. It returns an error for a file that is not a broker configuration.
 func (l *configLoader) readFile(path, service string) error {
-	content, err := javaprops.ReadFile(path)
-	if err != nil {
-		return fmt.Errorf("read configuration: %w", err)
-	}
 	l.file = filepath.Base(path)
-	file, err := serverconfig.Parse(l.file, content, serverconfig.Options{
-		Service: service, Dir: filepath.Dir(path), Local: true,
-	})
+	file, err := parseFile(path, service)
 	if syntax, ok := errors.AsType[*javaprops.SyntaxError](err); ok && syntax.Line > 0 {
 		return &PropertyError{
 			Where: fmt.Sprintf("%s:%d", syntax.File, syntax.Line), Key: "syntax", Err: errors.New(syntax.Reason),
@@ -39,6 +33,19 @@ func (l *configLoader) readFile(path, service string) error {
 	l.addSettings(file)
 	l.jaas = jaas.OpenFile(file.JavaOptions, file.JAASFile)
 	return nil
+}
+
+// parseFile reads a file, whose places then have only its base name, or the Kafka resource of a directory.
+func parseFile(path, service string) (*serverconfig.File, error) {
+	options := serverconfig.Options{Service: service, Dir: filepath.Dir(path), Local: true, WithoutPools: true}
+	if serverconfig.IsDirectory(path) {
+		return serverconfig.ParseDirectory(path, options)
+	}
+	content, err := javaprops.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("read configuration: %w", err)
+	}
+	return serverconfig.Parse(filepath.Base(path), content, options)
 }
 
 // readEnvironment reads this process's KAFKA_* variables, which replace the file's values.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/base/relpath"
@@ -62,22 +63,7 @@ func (r *resolver) readConfigFile(fileNode FileNode, node *Node) error {
 			"or an absolute path", fileNode.ConfigFile)
 	}
 	name := relpath.Follow(r.dir, fileNode.ConfigFile)
-	if err := r.useFile(name); err != nil {
-		return err
-	}
-	content, err := javaprops.ReadFile(name)
-	if err != nil {
-		return err
-	}
-	if textfile.IsUTF16(content) {
-		var line int
-		if content, line, err = decodeText(content); err != nil {
-			return fmt.Errorf("%s:%d: %w", name, line, err)
-		}
-	}
-	file, err := serverconfig.Parse(name, content, serverconfig.Options{
-		Service: string(fileNode.ConfigService), ServiceFlag: "config-service", Check: r.useFile,
-	})
+	file, err := r.parseConfigFile(name, string(fileNode.ConfigService))
 	if notBroker, ok := errors.AsType[*serverconfig.NotBrokerError](err); ok && notBroker.Empty {
 		node.ConfigSource.File = &serverconfig.File{Name: name}
 		return nil
@@ -105,6 +91,32 @@ func (r *resolver) readConfigFile(fileNode FileNode, node *Node) error {
 		}
 	}
 	return errors.Join(unknownValues...)
+}
+
+// parseConfigFile parses the file or directory that a "config-file" names.
+func (r *resolver) parseConfigFile(name, service string) (*serverconfig.File, error) {
+	options := serverconfig.Options{Service: service, ServiceFlag: "config-service", Check: r.useFile}
+	if serverconfig.IsDirectory(name) {
+		return serverconfig.ParseDirectory(name, options)
+	}
+	if err := r.useFile(name); err != nil {
+		return nil, err
+	}
+	content, err := javaprops.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	if textfile.IsUTF16(content) {
+		var line int
+		if content, line, err = decodeText(content); err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", name, line, err)
+		}
+	}
+	file, err := serverconfig.Parse(name, content, options)
+	if err == nil && file.IsStrimzi() {
+		r.usedFiles = append(r.usedFiles, filepath.Dir(name)) // it may get a node pool
+	}
+	return file, err
 }
 
 // labSupplies reports whether a lab can do without the unknown parts of a config-file's value.

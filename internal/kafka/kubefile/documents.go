@@ -1,8 +1,9 @@
 // Package kubefile turns Kubernetes files into resources, each with its file and line.
 //
 // A file has YAML documents, a series of JSON values or a JSON array, and any resource may be a List of others. [Read]
-// yields them all, and refuses a damaged file. [ClusterParts] finds those of a Strimzi cluster, also in a template.
-// [Node] looks up their fields. [Documents] and [Members] are the steps below those, for other YAML and JSON files.
+// yields them all, and refuses a damaged file. [ClusterParts] finds those of a Strimzi cluster, also in a template,
+// and [Search] those of a directory. [Node] looks up their fields. [Documents] and [Members] are the
+// steps below those, for other YAML and JSON files.
 package kubefile
 
 import (

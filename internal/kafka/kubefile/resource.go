@@ -20,6 +20,8 @@ type Resource struct {
 	// Err is set only by [ClusterParts]. It says why a document that seems to be of this Kind cannot be read. The
 	// resource then has nothing but its place.
 	Err error
+
+	label string // with Err, the cluster that the text seems to name
 }
 
 // Name returns metadata.name.

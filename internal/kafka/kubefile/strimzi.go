@@ -31,6 +31,9 @@ const AdviceRender = "render the file first, with helm template or kustomize bui
 
 var (
 	partKind      = regexp.MustCompile(`\bkind["']?\s*:\s*["']?(Kafka|KafkaNodePool)\b`)
+	partWord      = regexp.MustCompile(`Kafka(NodePool)?\b`) // much faster
+	partVersion   = regexp.MustCompile(`kafka\.strimzi\.io\\?/`)
+	labelText     = regexp.MustCompile(`strimzi\.io\\?/cluster["']?\s*:\s*["']?([\w.-]*)["']?\s*?(\n|[,}#]|\z)`)
 	documentStart = regexp.MustCompile(`(?m)^---`)
 	expression    = regexp.MustCompile(`\{\{.*?\}\}|\{%.*?%\}`)
 	directive     = regexp.MustCompile(`(?m)^[ \t]*(?:(?:\{\{(?:[^}]|\}[^}])*\}\}|\{%.*%\})[ \t]*)+$`)
@@ -45,6 +48,21 @@ func Mask(text string) string { return expression.ReplaceAllString(text, Masked)
 // IsClusterPart reports whether the resource is a [Kafka] or a [NodePool] of Strimzi.
 func (r Resource) IsClusterPart() bool {
 	return (r.Kind == Kafka || r.Kind == NodePool) && strings.HasPrefix(r.APIVersion, strimziGroup+"/")
+}
+
+// HasKafka reports whether one of the parts of a cluster is a [Kafka] resource.
+func HasKafka(parts []Resource) bool {
+	return slices.ContainsFunc(parts, func(r Resource) bool { return r.Kind == Kafka })
+}
+
+// Cluster returns the value of the [ClusterLabel]. With an error, that is only what the text seems to have, or "".
+func (r Resource) Cluster() (string, error) {
+	if r.Err != nil {
+		return r.label, r.Err
+	}
+	var err error
+	label := r.Checked(&err).Get("metadata", "labels", ClusterLabel).Text()
+	return label, err
 }
 
 // IsTemplate reports whether the resource has an expression outside of quotes, which YAML takes for a mapping with a
@@ -66,7 +84,7 @@ func hasMappingAsKey(n *yaml.Node) bool {
 // A document that does not parse counts only if it mentions such a resource. It is then read as a template, with
 // [Masked] in place of its expressions. If that fails too, it gives a resource with [Resource.Err].
 func ClusterParts(file string, text []byte) []Resource {
-	if !bytes.Contains(text, []byte(strimziGroup)) {
+	if !bytes.Contains(text, []byte(strimziGroup)) || !partWord.Match(text) {
 		return nil
 	}
 	parts, err := collectParts(Read(file, text))
@@ -75,7 +93,7 @@ func ClusterParts(file string, text []byte) []Resource {
 	}
 	linesAbove := 0
 	for _, document := range documentStart.Split(string(text), -1) {
-		if strings.Contains(document, strimziGroup) {
+		if partVersion.MatchString(document) {
 			parts = append(parts, documentParts(Node{File: file, linesAbove: linesAbove}, document)...)
 		}
 		linesAbove += strings.Count(document, "\n")
@@ -122,11 +140,15 @@ func documentParts(start Node, document string) []Resource {
 	if err.Line > 0 {
 		err.Line += start.linesAbove
 	}
+	var label string // several pools may have other labels, or none that shows
+	if labels := labelText.FindAllStringSubmatch(document, -1); len(labels) == 1 && strings.Count(document, NodePool) == 1 {
+		label = labels[0][1]
+	}
 	for _, at := range mentions {
 		kind := document[at[2]:at[3]]
 		if !slices.ContainsFunc(parts, func(r Resource) bool { return r.Kind == kind }) {
 			start.Line = start.linesAbove + strings.Count(document[:at[0]], "\n") + 1
-			parts = append(parts, Resource{Node: start, APIVersion: strimziGroup + "/", Kind: kind, Err: err})
+			parts = append(parts, Resource{Node: start, APIVersion: strimziGroup + "/", Kind: kind, Err: err, label: label})
 		}
 	}
 	return parts

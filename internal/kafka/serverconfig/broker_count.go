@@ -114,7 +114,7 @@ func mayShareCluster(quorum, other []string) bool {
 
 // countReplicas returns the number of brokers of a Kafka resource, or no value if that is not known.
 func countReplicas(resource kubefile.Node, all nodePools) Setting {
-	unreadable := all.err
+	var unreadable error
 	resource = resource.Checked(&unreadable)
 	pools := all.brokerSpecs(&unreadable)
 	usesPools := resource.Get("metadata", "annotations", "strimzi.io/node-pools").Text() == "enabled"

@@ -27,7 +27,7 @@ type File struct {
 	Librdkafka  bool     // the file is a configuration of kcat or librdkafka
 	Release     Release
 
-	// Name is that of the file. Service is the one of its brokers that was read, and Services are all of them, if its
+	// Name is that of the file or directory. Service is the one of its brokers that was read, and Services are all of them, if its
 	// format can hold several.
 	Name, Service string
 	Services      []string
@@ -46,6 +46,7 @@ type Release struct {
 	Metadata string // the metadata.version, such as 3.9 or 3.9-IV0
 	Source   string // for messages, such as "the Kafka resource, kafka.yaml:6"
 	Resource string // the name of that Kafka resource
+	File     string // the file of that resource
 	// UserNamespace is the namespace whose KafkaUsers apply to that resource, or "" if that is not known.
 	UserNamespace string
 }
@@ -65,7 +66,9 @@ type Options struct {
 	Local bool
 	// also return settings that are not Kafka configs but may affect access, so that a comparison shows their changes
 	Compare bool
-	// called before a file that a Compose file refers to is opened; an error refuses the file
+	// WithoutPools leaves out Strimzi's node pools, for a caller that needs only the settings. They have none.
+	WithoutPools bool
+	// called before a further file is opened, such as one that a Compose file refers to; an error refuses the file
 	Check func(path string) error
 
 	readsBothKinds bool // see [image.bothKinds]
@@ -86,6 +89,24 @@ var (
 	variableLine = regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+|declare -x )?KAFKA_[\w.-]+[ \t]*[=:]`)
 )
 
+// Read is [Parse] for the file at a path, or [ParseDirectory].
+func Read(path string, o Options) (*File, error) {
+	if IsDirectory(path) {
+		return ParseDirectory(path, o)
+	}
+	content, err := javaprops.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("read broker configuration: %w", err)
+	}
+	return Parse(path, content, o)
+}
+
+// IsDirectory reports whether a path needs [ParseDirectory].
+func IsDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
 // Parse reads a broker's configuration, or a fragment of one: server.properties, an environment file with KAFKA_* variables, a
 // Compose file, a Strimzi Kafka resource, or the output of kafka-configs.sh --describe --all. name is used in messages. A file of
 // another kind is a [*NotBrokerError].
@@ -104,8 +125,8 @@ func parseAnyFormat(name string, content []byte, o Options) (*File, error) {
 	}
 	text := textfile.Text(content)
 	if !strings.Contains(text, "\n```") {
-		if f, err := FromResources(name, kubefile.ClusterParts(name, []byte(text)), o); f != nil || err != nil {
-			return f, err
+		if parts := kubefile.ClusterParts(name, []byte(text)); kubefile.HasKafka(parts) {
+			return FromResources(name, parts, o)
 		}
 	}
 	shortened := heads(text)
@@ -133,7 +154,7 @@ func IsBrokerFile(name string, content []byte, check func(string) error) bool {
 	if !slices.ContainsFunc(accessKeys(), func(key string) bool { return strings.Contains(text, key) }) {
 		return false
 	}
-	_, err := Parse(name, content, Options{Check: check})
+	_, err := Parse(name, content, Options{Check: check, WithoutPools: true})
 	return !errors.As(err, new(*NotBrokerError)) && !errors.As(err, new(*javaprops.SyntaxError))
 }
 

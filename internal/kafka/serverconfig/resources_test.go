@@ -30,9 +30,9 @@ func nodePool(cluster, spec string) string {
 	return fmt.Sprintf(`---
 apiVersion: kafka.strimzi.io/v1beta2
 kind: KafkaNodePool
-metadata: {name: pool, labels: {strimzi.io/cluster: %s}}
+metadata: {name: pool-%d, labels: {strimzi.io/cluster: %s}}
 spec: {%s}
-`, cluster, spec)
+`, len(spec), cluster, spec) // pools of one name must be equal
 }
 
 func readResources(t *testing.T, text string) Resources {

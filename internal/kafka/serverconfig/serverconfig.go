@@ -57,7 +57,7 @@ type reading struct {
 // overrideFlag is the place of a value that is not from the file.
 const overrideFlag = "--set"
 
-// Load reads a broker's configuration (see [Parse]) and key=value overrides, which win. The path "" is no file. The error for a
+// Load reads a broker's configuration (see [Read]) and key=value overrides, which win. The path "" is no file. The error for a
 // file of another kind is a [*NotBrokerError]; other errors join one problem for each key.
 func Load(path string, overrides []string) (*Config, error) { return LoadService(path, "", overrides) }
 
@@ -68,11 +68,8 @@ func LoadService(path, service string, overrides []string) (*Config, error) {
 		return nil, errors.New("--service needs --properties")
 	}
 	if path != "" {
-		content, err := javaprops.ReadFile(path)
-		if err != nil {
-			return nil, fmt.Errorf("read broker configuration: %w", err)
-		}
-		if file, err = Parse(path, content, Options{Service: service, Compare: true}); err != nil {
+		var err error
+		if file, err = Read(path, Options{Service: service, Compare: true}); err != nil {
 			return nil, err
 		}
 	}

@@ -32,37 +32,13 @@ type strimzi struct {
 	err                  error // the first problem; others often follow from it
 }
 
-// FromResources is [Parse] for a file whose [kubefile.ClusterParts] are known. It returns nil if none of them is a Kafka
-// resource.
-func FromResources(name string, parts []kubefile.Resource, o Options) (*File, error) {
-	clusters := map[string]kubefile.Resource{}
-	for _, r := range parts {
-		if r.Kind != kubefile.Kafka {
-			continue
-		}
-		err := r.Err
-		key := r.Checked(&err).Get("metadata", "name").Text()
-		if err != nil {
-			return nil, err
-		}
-		if _, taken := clusters[key]; taken { // the line tells resources of the same name apart
-			key = fmt.Sprintf("%s:%d", key, r.Line)
-		}
-		clusters[key] = r
-	}
-	if len(clusters) == 0 {
-		return nil, nil
-	}
-	s := &strimzi{File: &File{Name: name, Settings: map[string]Setting{}}, compare: o.Compare}
-	s.Services = slices.Sorted(maps.Keys(clusters))
-	if s.Service, s.err = o.choose(name, s.Services); s.err != nil {
-		return nil, s.err
-	}
-	resource := clusters[s.Service].Node
+// readStrimzi fills a file from a Kafka resource and its node pools.
+func readStrimzi(f *File, resource kubefile.Node, pools nodePools, o Options) (*File, error) {
+	f.Settings = map[string]Setting{}
+	s := &strimzi{File: f, compare: o.Compare}
 	if s.read(resource.Checked(&s.err)); s.err != nil {
 		return nil, s.err
 	}
-	pools := poolsOf(resource, parts)
 	var tooLarge []Refusal
 	s.resources, tooLarge = strimziResources(resource, pools)
 	s.brokers = countReplicas(resource, pools)
@@ -82,6 +58,7 @@ func (s *strimzi) read(resource kubefile.Node) {
 		return
 	}
 	s.Release = Release{Version: kafka.Get("version").Text(), Metadata: kafka.Get("metadataVersion").Text(), Resource: resource.Get("metadata", "name").Text()}
+	s.Release.File = resource.File
 	if operator := resource.Get("spec", "entityOperator", "userOperator"); operator.Exists() {
 		s.Release.UserNamespace = cmp.Or(operator.Get("watchedNamespace").Text(), resource.Get("metadata", "namespace").Text())
 	}

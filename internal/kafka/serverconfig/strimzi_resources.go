@@ -23,7 +23,7 @@ const (
 // strimziResources reads the limits of the brokers of a Kafka resource. Its node pools may have limits of their own.
 // A problem stays in the limits, because it does not concern access.
 func strimziResources(resource kubefile.Node, all nodePools) (Resources, []Refusal) {
-	err := all.err
+	var err error
 	kafka := resource.Checked(&err).Get("spec", "kafka")
 	pools := all.brokerSpecs(&err)
 	if len(pools) == 0 {

@@ -59,8 +59,8 @@ func addACLSource(c *cobra.Command, s *aclSource) {
 // addBrokerSettings adds the flags --properties, --service and --set to c.
 func addBrokerSettings(c *cobra.Command, properties, service *string, overrides *[]string) {
 	f := c.Flags()
-	f.StringVar(properties, "properties", "", "a broker's configuration `file`: server.properties, KAFKA_* variables, a Compose file, a Strimzi Kafka resource "+
-		"or kafka-configs.sh output")
+	f.StringVar(properties, "properties", "", "a broker's configuration `file`: server.properties, KAFKA_* variables, a Compose file, "+
+		"kafka-configs.sh output, or Strimzi's resources, which may be a directory")
 	f.StringVar(service, "service", "", "the Compose service, Kafka resource or broker ID to read, by `name`, if the settings have several brokers")
 	f.StringArrayVar(overrides, "set", nil, "set a broker config, as `KEY=VALUE`, in place of the value in --properties; may be repeated")
 }

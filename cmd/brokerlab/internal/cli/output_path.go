@@ -14,6 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/interrupt"
 	"github.com/brokerlab/brokerlab/internal/base/outfile"
 	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // CheckOutputPath returns an error if the file that flag names cannot be written. Commands call it before they start their work.
@@ -30,6 +32,7 @@ func CheckOutputPath(flag, path string) error {
 func CheckNotInput(flag, path string, properties []string, inputs ...string) error {
 	inputs = slices.Concat(inputs, properties)
 	for _, name := range properties {
+		inputs = append(inputs, clusterFiles(name, path)...)
 		if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
 			continue
 		}
@@ -45,6 +48,23 @@ func CheckNotInput(flag, path string, properties []string, inputs ...string) err
 		return Usage(fmt.Sprintf("%s is an input and would be replaced: choose another name with %s", path, flag))
 	}
 	return nil
+}
+
+// clusterFiles returns the files of a Strimzi cluster that --properties leads to, if the output file exists.
+func clusterFiles(properties, output string) (files []string) {
+	if info, err := os.Stat(output); err != nil || !info.Mode().IsRegular() || properties == "" {
+		return nil
+	}
+	var search kubefile.Search
+	if serverconfig.IsDirectory(properties) {
+		_ = search.Below(properties) // the command reports what cannot be read
+	} else {
+		_ = search.Beside(properties)
+	}
+	for _, part := range search.Parts {
+		files = append(files, part.File)
+	}
+	return files
 }
 
 // SameFile reports whether a and b are one regular file, or will be. An empty path is no file.

@@ -115,7 +115,7 @@ Exit status: 0 if the files were written, 2 if the input is invalid or a file wo
 	f.StringVar(&o.source.Format, "from", "", "the `format` of the ACL files, as for acls import (default: by name and content)")
 	cli.AddServers(f, &o.BootstrapOptions, "read the ACLs and the Kafka version from this cluster instead, `host:port,…`")
 	f.StringVar(&o.Config, "command-config", "", "a client.properties `file` for that cluster")
-	f.StringVar(&o.source.Properties, "properties", "", "a broker's configuration `FILE`: server.properties, KAFKA_* variables, a Compose file, a Strimzi Kafka resource or kafka-configs.sh output")
+	f.StringVar(&o.source.Properties, "properties", "", "a broker's configuration `FILE`: server.properties, KAFKA_* variables, a Compose file, kafka-configs.sh output, or Strimzi's resources, which may be a directory")
 	f.StringVar(&o.source.Service, "service", "", "the Compose service, Kafka resource or broker ID to read, by `name`, if --properties has several brokers")
 	f.StringArrayVar(&o.source.Overrides, "set", nil, "set a broker config, as `KEY=VALUE`, in place of the value in --properties; may be repeated")
 	f.StringVar(&o.source.KafkaVersion, "kafka-version", "", "the Kafka `VERSION` that the cluster runs, such as 3.9 or 3.9.1")

@@ -9,13 +9,14 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/base/textfile"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 	"github.com/brokerlab/brokerlab/internal/kafka/toolcommand"
 )
 
 // The limits for one file: the number of ACLs, and the size in bytes. Package kubefile has those for YAML.
 const (
 	MaxACLs  = 500_000
-	MaxBytes = 256 << 20
+	MaxBytes = kubefile.MaxBytes
 )
 
 // The maximum numbers of messages that are listed for one file.

@@ -21,6 +21,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/filenames"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclcommand"
 )
 
@@ -87,10 +88,10 @@ var (
 
 // Is reports whether a file is a shell script, or a text file with nothing but commands.
 func Is(name string, text []byte) bool {
-	switch strings.ToLower(filepath.Ext(name)) {
-	case ".sh", ".bash", ".ksh", ".zsh", ".bat", ".cmd":
+	switch extension := strings.ToLower(filepath.Ext(name)); {
+	case filenames.IsScript(name):
 		return !strings.Contains(string(text), "\nCurrent ACLs for resource `")
-	case "", ".txt":
+	case extension == "", extension == ".txt":
 		return shebang.Match(text) || changesACLs.Match(text[:min(len(text), 1<<16)]) && !otherText.Match(text)
 	}
 	return shebang.Match(text)

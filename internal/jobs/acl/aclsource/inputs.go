@@ -8,22 +8,23 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"github.com/brokerlab/brokerlab/internal/base/filenames"
 	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclfile"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/filekind"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/pathrefs"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 )
 
 // This file finds the files of a setup, and loads their text.
 
 // Limits of one directory tree.
 const (
-	maxTreeEntries = 50_000
+	maxTreeEntries = kubefile.MaxEntries
 	maxTreeBytes   = 2 * aclfile.MaxBytes
 )
 
@@ -124,11 +125,9 @@ func (o *Options) excludes(dir, relPath string) bool {
 	return pathrefs.Excludes(o.Exclude, append([]string{dir}, o.comparedFiles...), relPath)
 }
 
-var hiddenDirectory = regexp.MustCompile(`(^|/)\.[^/]*/`)
-
 // load sets the kind and the text of a file in a directory. Documents and binary files get no text.
 func (in *input) load() {
-	in.hidden = hiddenDirectory.MatchString(in.relPath)
+	in.hidden = filenames.IsInHiddenDirectory(in.relPath)
 	info, err := os.Stat(in.location)
 	isFile := err == nil && info.Mode().IsRegular() && in.isInside(in.location)
 	if !isFile {

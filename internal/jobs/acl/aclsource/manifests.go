@@ -86,9 +86,7 @@ func (r *reader) addClusterParts(in *input, resources []resource, isWhole bool) 
 	}
 }
 
-func (in *input) hasKafkaResource() bool {
-	return slices.ContainsFunc(in.clusterParts, func(part kubefile.Resource) bool { return part.Kind == kubefile.Kafka })
-}
+func (in *input) hasKafkaResource() bool { return kubefile.HasKafka(in.clusterParts) }
 
 func (r *reader) parseManifest(in *input) error {
 	var format aclfile.Format // a Terraform state can have manifests too

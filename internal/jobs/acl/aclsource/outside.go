@@ -91,6 +91,9 @@ func (c *comparison) relationsTo(search *pathrefs.Search, changes pathrefs.Chang
 	}
 	if o := &c.after.options; o.Properties != "" && !o.hasPropertiesInside() && !o.replacesSettings {
 		properties := o.Properties
+		if isDirectory(properties) {
+			properties = c.After.SettingsFrom
+		}
 		if !filepath.IsAbs(properties) {
 			properties = realPath(".") + "/" + properties // not cleaned, because ".." after a link is the parent of its target
 		}

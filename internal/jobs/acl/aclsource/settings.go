@@ -42,7 +42,7 @@ func (c candidate) parse(service string) (*serverconfig.File, error) {
 	if service == "" {
 		service = c.broker
 	}
-	options := serverconfig.Options{Service: service, Compare: true, Check: c.checkReference}
+	options := serverconfig.Options{Service: service, Compare: true, WithoutPools: true, Check: c.checkReference}
 	if c.hasKafkaResource() {
 		return serverconfig.FromResources(c.name(), c.clusterParts, options)
 	}
@@ -136,13 +136,17 @@ func (r *reader) brokers() []candidate {
 	return all
 }
 
-// readProperties reads the file of --properties. A relative path that does not exist is looked up in the directory of the ACLs.
+// readProperties reads the file or directory of --properties. A relative path that does not exist is looked up in the directory of the ACLs.
 func (r *reader) readProperties() error {
 	o := &r.options
 	name := o.Properties
-	named := func(c candidate) bool { return c.location == realPath(name) }
 	if o.hasPropertiesInside() {
 		name = filepath.Join(o.Files[0], o.Properties)
+	}
+	location := realPath(name)
+	named := func(c candidate) bool {
+		relPath, _ := filepath.Rel(location, c.location) // both are absolute
+		return relPath == "." || c.hasKafkaResource() && filepath.IsLocal(relPath)
 	}
 	for _, c := range r.candidates {
 		if named(c) {
@@ -158,12 +162,20 @@ func (r *reader) readProperties() error {
 		}
 		return fmt.Errorf("--properties: neither %s nor %s is a broker's configuration", o.Properties, name)
 	}
-	config, err := serverconfig.LoadService(name, o.Service, o.Overrides)
+	config, err := r.loadProperties(name, o.Service)
 	if several, ok := errors.AsType[*serverconfig.SeveralBrokersError](err); ok {
 		return r.chooseAmong(several)
 	}
 	r.useSettings(config, name)
 	return err
+}
+
+func (r *reader) loadProperties(path, service string) (*serverconfig.Config, error) {
+	file, err := serverconfig.Read(path, serverconfig.Options{Service: service, Compare: true, WithoutPools: true})
+	if err != nil {
+		return nil, err
+	}
+	return serverconfig.FromFile(path, file, r.options.Overrides)
 }
 
 // hasPropertiesInside reports whether Properties is relative to the path of the ACLs.
@@ -178,7 +190,7 @@ func (o *Options) hasPropertiesInside() bool {
 // chooseAmong reads a file of --properties whose brokers are equal.
 func (r *reader) chooseAmong(several *serverconfig.SeveralBrokersError) error {
 	for _, broker := range several.Brokers {
-		config, err := serverconfig.LoadService(several.File, broker, r.options.Overrides)
+		config, err := r.loadProperties(several.File, broker)
 		switch {
 		case err != nil:
 			return several
@@ -192,6 +204,9 @@ func (r *reader) chooseAmong(several *serverconfig.SeveralBrokersError) error {
 }
 
 func (s *Setup) useSettings(config *serverconfig.Config, file string) {
+	if config != nil && isDirectory(file) {
+		file = config.Release.File
+	}
 	s.Config = config
 	s.SettingsFrom = file
 	s.settingsDir, _ = filepath.Abs(filepath.Dir(file)) // fails only without a working directory

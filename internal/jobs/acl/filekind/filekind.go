@@ -12,7 +12,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/base/filenames"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclscript"
+	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
@@ -38,7 +40,7 @@ const (
 )
 
 // HeadBytes is how much of a file tells its kind.
-const HeadBytes = 1 << 20
+const HeadBytes = kubefile.HeadBytes
 
 var (
 	labKey        = regexp.MustCompile(`(?m)^(nodes|subnets):`)
@@ -64,7 +66,7 @@ func Of(name string, text []byte) Kind {
 		return Credentials
 	case IsBinary(head):
 		return Unknown
-	case sourceName.MatchString(name):
+	case filenames.IsSource(name):
 		return Source
 	case aclscript.Is(name, text):
 		return Script
@@ -80,7 +82,7 @@ func Of(name string, text []byte) Kind {
 // OfContent returns the kind of a file that a reader exists for, and otherwise [Unknown].
 func OfContent(name string, text []byte) Kind {
 	head := text[:min(len(text), HeadBytes)]
-	isRunner := runnerName.MatchString(name)
+	isRunner := filenames.IsRunner(name)
 	switch {
 	case aclscript.Is(name, text):
 		return Script
@@ -109,7 +111,7 @@ func OfContent(name string, text []byte) Kind {
 // WithoutSettings returns the kind of a text file that has neither ACLs nor a broker's configuration.
 func WithoutSettings(name string, text []byte) Kind {
 	switch {
-	case runnerName.MatchString(name):
+	case filenames.IsRunner(name):
 		return Runner
 	case helmName.MatchString(name):
 		return Overlay
@@ -124,7 +126,7 @@ func WithoutSettings(name string, text []byte) Kind {
 }
 
 // IsDocument reports whether the name alone makes a file a [Document].
-func IsDocument(name string) bool { return documentName.MatchString(name) }
+func IsDocument(name string) bool { return filenames.IsDocument(name) }
 
 // IsNamedForACLs reports whether a file of data has "acl" as a word of its name.
 func IsNamedForACLs(name string) bool { return aclName.MatchString(name) }
@@ -137,7 +139,7 @@ func IsBinary(head []byte) bool {
 // IsKustomize reports whether a file is a Kustomization or a JSON patch.
 func IsKustomize(name string, head []byte) bool {
 	const firstKeys = 16 << 10
-	return kustomizeName.MatchString(name) || kustomizeText.Match(head[:min(len(head), firstKeys)])
+	return filenames.IsKustomization(name) || kustomizeText.Match(head[:min(len(head), firstKeys)])
 }
 
 func isLab(head []byte) bool {

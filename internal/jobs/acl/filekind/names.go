@@ -4,13 +4,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-)
 
-// compileNamePattern returns a regular expression that matches the paths that end in one of the extensions or names,
-// ignoring case. Both parameters are lists of regular expressions, separated by white space.
-func compileNamePattern(extensions, names string) *regexp.Regexp {
-	return regexp.MustCompile(`(?i)\.` + anyOf(extensions) + `$|(^|/)` + anyOf(names) + `$`)
-}
+	"github.com/brokerlab/brokerlab/internal/base/filenames"
+)
 
 func anyOf(patterns string) string { return "(" + strings.Join(strings.Fields(patterns), "|") + ")" }
 
@@ -18,17 +14,7 @@ func anyOf(patterns string) string { return "(" + strings.Join(strings.Fields(pa
 //
 //nolint:gochecknoglobals // compiled patterns, which never change
 var (
-	documentName = compileNamePattern(
-		`md mdx markdown rst adoc asciidoc html? pdf docx? pptx? drawio excalidraw puml mmd log bak orig disabled swp
-		svg png jpe?g gif webp ico mp4 mov woff2? ttf eot class pyc iml avro parquet`,
-		`(readme[^/.]*|licen[cs]e|copying|notice|changelog|authors|contributors|maintainers|(code)?owners|todo|notes)(\.txt)?
-		\.git(ignore|attributes|keep) \.keep \.ds_store \.editorconfig (gradle|maven)-wrapper\.jar .*~
-		\.(idea|vscode|settings|gradle)/.* \.github/(issue|pull_request)_template/.*`)
-	sourceName = compileNamePattern(
-		`go java kts? scala groovy gradle sbt clj py ipynb rb php [cm]?js jsx tsx? vue svelte rs [ch] cc [ch]pp cs fs swift exs? erl lua
-		s?css less k?sql proto avsc avdl thrift graphql`,
-		`(mvnw|gradlew)(\.cmd|\.bat)?`)
-	otherConfigName = compileNamePattern(
+	otherConfigName = filenames.Pattern(
 		`lock csproj sln repo http`,
 		`[^/]*pom\.xml runtime\.txt [^/]*\.postman_\w+\.json go\.(mod|sum|work) package(-lock)?\.json pnpm-lock\.yaml [tj]sconfig[^/]*\.json requirements[^/]*\.txt pipfile gemfile
 		(pyproject|cargo|libs\.versions|mise)\.toml setup\.cfg (tox|pytest|mypy)\.ini (gradle|(gradle|maven)-wrapper)\.properties version
@@ -36,17 +22,12 @@ var (
 		\.(golangci|yamllint|markdownlint|pre-commit-config|gitleaks)[^/]* \.?(renovate|dependabot|codecov|mkdocs|funding)\.\w+
 		[^/]*(log4j|logback|logging)[^/]*\.(properties|xml|ya?ml)(\.template)?
 		(prometheus|alertmanager|grafana|loki|promtail|tempo|otel|kibana|logstash|elasticsearch|filebeat|nginx|redis|postgresql)[^/]*\.(ya?ml|ini|conf)`)
-	runnerName = compileNamePattern(
-		`mk ps1 dockerfile`,
-		`(gnu)?makefile (docker|container|jenkins)file[^/]* (just|tilt|vagrant|proc)file (taskfile|skaffold|\.gitlab-ci|\.travis)\.ya?ml
-		(azure|bitbucket)-pipelines\.ya?ml \.(github/(workflows|actions)|circleci)/.*\.ya?ml devcontainer\.json`)
-	credentialName = compileNamePattern(`jks p12 pfx pem crt cer csr key srl keytab keystore`, `[^/]*(trust|jaas|_cred)[^/]*`)
-	variablesName  = compileNamePattern(`env`, `\.env[._-][^/]* \.envrc env\.(example|sample|template)`)
-	helmName       = compileNamePattern(`tpl gotmpl`, `chart\.(ya?ml|lock) helmfile[^/]* [^/]*values[^/]*\.ya?ml \.helmignore`)
+	credentialName = filenames.Pattern(`jks p12 pfx pem crt cer csr key srl keytab keystore`, `[^/]*(trust|jaas|_cred)[^/]*`)
+	variablesName  = filenames.Pattern(`env`, `\.env[._-][^/]* \.envrc env\.(example|sample|template)`)
+	helmName       = filenames.Pattern(`tpl gotmpl`, `chart\.(ya?ml|lock) helmfile[^/]* [^/]*values[^/]*\.ya?ml \.helmignore`)
 )
 
 var (
-	kustomizeName   = regexp.MustCompile(`(?i)(^|/)kustomization(\.ya?ml)?$`)
 	composeName     = regexp.MustCompile(`(?i)compose[^/]*\.ya?ml$`)
 	exampleName     = regexp.MustCompile(`\.(example|sample|template|dist)$`)
 	startsAnother   = regexp.MustCompile(`^(exec|run|sudo|env|time|timeout|nohup|xargs|ssh)$`)
