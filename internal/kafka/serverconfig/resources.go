@@ -132,39 +132,71 @@ func jvmVariables() []string {
 	return []string{"JAVA_TOOL_OPTIONS", "KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_OPTS", "_JAVA_OPTIONS"}
 }
 
-// readJVMOptions reads the heap and the other options. The last of a kind wins.
+// jvmOption is an option of a JVM's command line, with the variable that has it.
+type jvmOption struct {
+	text string
+	in   container.Variable
+}
+
+// commandLine returns the options of [jvmVariables].
+func commandLine(variables map[string]container.Variable) (options []jvmOption) {
+	for _, name := range jvmVariables() {
+		for word := range strings.FieldsSeq(variables[name].Value) {
+			options = append(options, jvmOption{text: strings.Trim(word, `"'`), in: variables[name]})
+		}
+	}
+	return options
+}
+
+// readJVMOptions reads the heap and the other options.
 func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
-	heapOptions := variables["KAFKA_HEAP_OPTS"]
-	percentage := "25" // the JVM's default
-	var unread []container.Variable
+	options := commandLine(variables)
+	r.readHeap(options, variables["KAFKA_HEAP_OPTS"])
+	for _, o := range options {
+		r.noteOption(place(o.in), o.text)
+	}
 	var all []string
 	for _, name := range jvmVariables() {
-		v := variables[name]
-		all = append(all, v.Value)
-		if name == "KAFKA_HEAP_OPTS" && v.Value == "" { // Kafka's script puts its own sizes here
-			r.Heap, r.heapSizes = Limit{}, nil
-		}
-		for option := range strings.FieldsSeq(v.Value) {
-			option = strings.Trim(option, `"'`)
-			if match := heapSizeOption.FindStringSubmatch(option); match != nil {
-				r.heapSizes = append(r.heapSizes, heapSize{option: match[1], size: match[2], where: place(v)})
-			}
-			if match := maxHeapOption.FindStringSubmatch(option); match != nil {
-				r.Heap = parseLimit(heapVariable(v, option, match[1]), "512m", units.RAMInBytes)
-			} else if value, found := strings.CutPrefix(option, "-XX:MaxRAMPercentage="); found {
-				percentage = value
-			} else if !strings.HasPrefix(option, "-XX:InitialRAMPercentage=") { // the largest heap caps that one
-				unread = append(unread, container.Variable{Name: name, Value: option, File: v.File, Line: v.Line})
-			}
-			r.noteOption(place(v), option)
-		}
+		all = append(all, variables[name].Value)
 	}
 	r.ipv4Only = HasIPv4OnlyOption(strings.Join(all, " "))
-	if r.Heap == (Limit{}) && heapOptions.Value != "" {
+}
+
+// readHeap reads the heap from a command line. The first of these applies:
+//
+//  1. It is unknown if an option that is not read could change it.
+//  2. It is the last -Xmx.
+//  3. It is a share of the memory if KAFKA_HEAP_OPTS is set: the last MaxRAMPercentage, or the JVM's default.
+//  4. It is not stated.
+func (r *Resources) readHeap(options []jvmOption, heapOptions container.Variable) {
+	var largest Limit
+	percentage := "25" // the JVM's default
+	var unread []jvmOption
+	for _, o := range options {
+		// For an empty KAFKA_HEAP_OPTS, Kafka's script has its own sizes, which replace the earlier ones.
+		isReplaced := heapOptions.Value == "" && o.in.Name == "JAVA_TOOL_OPTIONS"
+		if match := heapSizeOption.FindStringSubmatch(o.text); match != nil && !isReplaced {
+			r.heapSizes = append(r.heapSizes, heapSize{option: match[1], size: match[2], where: place(o.in)})
+		}
+		xmx := maxHeapOption.FindStringSubmatch(o.text)
+		share, isShare := strings.CutPrefix(o.text, "-XX:MaxRAMPercentage=")
+		switch {
+		case xmx != nil && isReplaced:
+		case xmx != nil:
+			largest = parseLimit(heapVariable(o.in, o.text, xmx[1]), "512m", units.RAMInBytes)
+		case isShare:
+			percentage = share
+		case strings.HasPrefix(o.text, "-XX:InitialRAMPercentage="): // the largest heap caps it
+		default:
+			unread = append(unread, o)
+		}
+	}
+	r.Heap = largest
+	if largest == (Limit{}) && heapOptions.Value != "" {
 		r.setHeapPercent(heapOptions, percentage)
 	}
-	for _, option := range unread {
-		r.checkUnread(place(option), option.Value)
+	for _, o := range unread {
+		r.checkUnread(place(o.in), o.text)
 	}
 }
 
