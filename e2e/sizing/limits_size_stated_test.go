@@ -82,6 +82,35 @@ func TestAFileIsSizedWithItsOwnJVMWhateverTheShellHas(t *testing.T) {
 }
 
 //nolint:paralleltest // sizing measures a broker under load
+func TestASmallContainerIsSizedWithTheCollectorThatJavaChoosesThere(t *testing.T) {
+	kit.Long(t, "it starts Apache Kafka")
+	harness.NeedKafka(t, "4.4.0")
+	const performance = "      KAFKA_JVM_PERFORMANCE_OPTS: -XX:+UseCompactObjectHeaders\n"
+	var z struct {
+		Collector struct{ Name, Source string }
+		Target    struct{ JVMOptions []string }
+	}
+	status := harness.DecodeRunWith(t, []string{"JAVA_HOME=" + kit.NeedJavaHome(t, 25)}, &z,
+		"limits", "size", "--connections", "200", "--settle", "1ms",
+		"--properties", harness.WriteFile(t, t.TempDir(), "compose.yaml", harness.LimitedComposeService+performance))
+	options := z.Target.JVMOptions
+	hasFilesJVM := slices.Contains(options, "-XX:+UseSerialGC") && slices.Contains(options, "-XX:+UseCompactObjectHeaders")
+	if status != 0 || !hasFilesJVM || z.Collector.Name != "Serial" || !strings.Contains(z.Collector.Source, "compose.yaml:4") {
+		t.Errorf("limits size = exit %d with %+v, want the serial collector because of mem_limit", status, z)
+	}
+}
+
+func TestACollectorThatIsNotKnownIsNotGuessed(t *testing.T) {
+	t.Parallel()
+	harness.NeedRoot(t)
+	service := strings.Replace(harness.LimitedComposeService, "mem_limit: 768m", "cpus: ${CPUS}", 1)
+	file := harness.WriteFile(t, t.TempDir(), "broker.yaml", service)
+	for _, command := range [][]string{{"limits", "size"}, {"bench", "connections"}} {
+		harness.Brokerlab(t, append(command, "--properties", file)...).Expect(t, 2, "broker.yaml:4", "-XX:+UseG1GC")
+	}
+}
+
+//nolint:paralleltest // sizing measures a broker under load
 func TestPresentLimitsThatFitAreNotAppliedToTheLabAndGetNoConfig(t *testing.T) {
 	z := sizeFile(t, smallHeapProperties+"max.connections=10\n", "--heap", "128m")
 	if z.Proposal <= 10 || z.PresentLimit != 10 || z.NoConfig != "fits" || len(z.Configs) > 0 {

@@ -20,10 +20,12 @@ type Resources struct {
 	Descriptors  Limit
 	// DefaultHeap is the heap that a Compose service's image has if Heap is not stated. It is zero if that is not known.
 	DefaultHeap Limit
-	// JVMOptions are the other options that decide how much a JVM holds, such as its collector. JVMOptionsErr says why
-	// they may be incomplete.
+	// JVMOptions are the other options that decide how much a JVM holds, apart from [Resources.Collector].
+	// JVMOptionsErr says why they may be incomplete.
 	JVMOptions    []string
 	JVMOptionsErr error
+	// StatesJVM is set for a container or a Kafka resource. Another file says nothing about its broker's JVM.
+	StatesJVM bool
 	// IsNative is set for an image without a JVM, which does not read the JVM's options.
 	IsNative bool
 
@@ -31,6 +33,9 @@ type Resources struct {
 	largestHeap int64      // that heapPercent gives; 0 for any
 	heapSizes   []heapSize // of a container, in the order of the JVM's command line
 	ipv4Only    bool       // every broker's JVM has [IPv4OnlyOption]
+
+	collector  collectorChoice
+	otherPools []collectorChoice // of a Kafka resource's further pools of brokers
 }
 
 // Limit is one of [Resources]. The zero value means that the file does not state it.
@@ -49,6 +54,9 @@ func (f *File) Resources() Resources { return f.resources }
 // ResourcesOf returns the limits that the file of a configuration states.
 func ResourcesOf(c *Config) Resources {
 	r := c.resources
+	if isUnreadResource := !r.StatesJVM && r.Memory.Err != nil; isUnreadResource {
+		r.JVMOptionsErr = r.Memory.Err
+	}
 	if r.Heap == (Limit{}) {
 		for _, key := range slices.Sorted(maps.Keys(c.Properties)) {
 			r.checkUnread(c.Where(key), key+"="+c.Properties[key])
@@ -61,11 +69,11 @@ var (
 	maxHeapOption  = regexp.MustCompile(`\A(?:-Xmx|-XX:MaxHeapSize=)(.*)`)
 	capacityOption = regexp.MustCompile(`\A(` + capacitySwitches + `|(` + capacitySizes + `)\w+)\z`)
 	// capacityMention also matches such an option within a command, or with a placeholder as its value.
-	capacityMention = regexp.MustCompile(capacitySwitches + "|" + capacitySizes)
+	capacityMention = regexp.MustCompile(`-XX:\+Use(` + otherCollectors + `)GC|` + capacitySwitches + "|" + capacitySizes)
 )
 
 const (
-	capacitySwitches = `-XX:\+Use(Z|Shenandoah|Parallel|Serial)GC|-XX:-UseCompressedOops`
+	capacitySwitches = `-XX:(-UseCompressedOops|-UseCompressedClassPointers|\+UseCompactObjectHeaders)`
 	capacitySizes    = `-Xmn|-XX:(MaxDirectMemorySize|G1HeapRegionSize|NewRatio|NewSize|MaxNewSize|ObjectAlignmentInBytes)=`
 )
 
@@ -103,7 +111,7 @@ func (r *Resources) SetMemory(memory Limit) {
 
 // containerResources reads the limits of a Compose service, or of an environment file.
 func containerResources(s *container.Service) Resources {
-	var r Resources
+	r := Resources{StatesJVM: true}
 	if isLimited(s.Memory) {
 		r.Memory = parseLimit(s.Memory, "768m", units.RAMInBytes)
 	}
@@ -111,6 +119,7 @@ func containerResources(s *container.Service) Resources {
 		parseCount := func(text string) (int64, error) { return strconv.ParseInt(text, 10, 64) }
 		r.Descriptors = parseLimit(s.Descriptors, "65536", parseCount)
 	}
+	r.collector.readService(s)
 	r.readJVMOptions(s.Variables)
 	r.checkUnreadOfService(s)
 	r.checkPlaceholders(s.Variables)
@@ -129,7 +138,7 @@ func isLimited(v container.Variable) bool { return v.Value != "" && v.Value != "
 
 // jvmVariables returns the variables with options of the JVM, in the order of its command line.
 func jvmVariables() []string {
-	return []string{"JAVA_TOOL_OPTIONS", "KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_OPTS", "_JAVA_OPTIONS"}
+	return []string{"JAVA_TOOL_OPTIONS", "KAFKA_HEAP_OPTS", performanceVariable, "KAFKA_OPTS", "_JAVA_OPTIONS"}
 }
 
 // jvmOption is an option of a JVM's command line, with the variable that has it.
@@ -221,20 +230,34 @@ func heapVariable(v container.Variable, option, size string) container.Variable 
 	return v
 }
 
+// noteOption reads an option of the JVM. A switch replaces an earlier one with the other sign.
 func (r *Resources) noteOption(where, option string) {
-	if capacityOption.MatchString(option) {
+	opposite := strings.NewReplacer("-XX:+", "-XX:-", "-XX:-", "-XX:+").Replace(option)
+	if opposite != option {
+		r.JVMOptions = slices.DeleteFunc(r.JVMOptions, func(earlier string) bool { return earlier == opposite })
+	}
+	switch {
+	case capacityOption.MatchString(option):
 		r.JVMOptions = append(r.JVMOptions, option)
-	} else {
+	case r.collector.readOption(where, option):
+	default:
 		r.checkUnreadOption(where, option)
 	}
 }
 
 // checkUnreadOption makes the JVM's options unknown if a text that is not read has one of them.
 func (r *Resources) checkUnreadOption(where, text string) {
-	if found := capacityMention.FindString(text); found != "" {
-		r.JVMOptionsErr = fmt.Errorf("%s: the JVM's option %s cannot be read, and the result depends on it: "+
-			"move it, with its value, to KAFKA_OPTS or to Strimzi's jvmOptions", where, found)
+	r.collector.checkUnread(where, text)
+	found := capacityMention.FindString(text)
+	if found == "" {
+		return
 	}
+	variable := "KAFKA_OPTS"
+	if CollectorOf(found) != "" {
+		variable = performanceVariable // or Kafka's script adds a second one
+	}
+	r.JVMOptionsErr = fmt.Errorf("%s: the JVM's option %s cannot be read, and the result depends on it: "+
+		"move it, with its value, to %s or to Strimzi's jvmOptions", where, found, variable)
 }
 
 // setHeapPercent reads the heap of a JVM whose options have no -Xmx. It is unknown until there is a memory limit.

@@ -115,10 +115,11 @@ func TestOnlyAHeapThatIsAShareFollowsAnotherMemoryLimit(t *testing.T) {
 }
 
 func TestOnlyOptionsThatChangeTheCapacityOfAJVMAreKept(t *testing.T) {
-	want := []string{"-XX:MaxDirectMemorySize=24m", "-XX:+UseZGC"}
+	want := []string{"-XX:MaxDirectMemorySize=24m", "-XX:+UseCompactObjectHeaders"}
 	for _, text := range []string{
-		composeWith("-Xmx1g -Dpassword=secret -XX:MaxDirectMemorySize=24m -XX:+UseZGC", ""),
-		kafkaResourceWith("jvmOptions: {-XX: {UseZGC: true, UseSerialGC: false, MaxDirectMemorySize: 24m}}"),
+		composeWith("-Xmx1g -Dpassword=secret -XX:MaxDirectMemorySize=24m -XX:+UseZGC -XX:+UseCompactObjectHeaders", ""),
+		composeWith("-XX:-UseCompressedOops -XX:MaxDirectMemorySize=24m -XX:+UseCompactObjectHeaders -XX:+UseCompressedOops", ""),
+		kafkaResourceWith("jvmOptions: {-XX: {UseSerialGC: false, MaxDirectMemorySize: 24m, UseCompactObjectHeaders: 'True'}}"),
 	} {
 		if got := readResources(t, text).JVMOptions; !slices.Equal(got, want) {
 			t.Errorf("options = %q, want %q for:\n%s", got, want, text)
@@ -135,11 +136,13 @@ func TestJVMOptionsThatCannotBeReadAreAnError(t *testing.T) {
 		composeWith("-Xmx1g -XX:MaxDirectMemorySize=${DIRECT}", ""):     true,
 		composeWith("-Xmx1g", "command: java -XX:+UseZGC kafka.Kafka"):  true,
 		withVariable(`KAFKA_JVM_PERFORMANCE_OPTS: "${OPTIONS}"`):        true,
+		kafkaResourceWith("jvmOptions: {{ .Values.jvm }}"):              true,
 		kafkaResourceWith(template):                                     true,
 		composeWith("-Xmx1g -XX:MaxDirectMemorySize=${DIRECT:-1g}", ""): false,
 		withVariable(`KAFKA_OPTS: "-Dname=${NAME} -XX:+UseG1GC"`):       false,
 
 		withVariable("JDK_JAVA_OPTIONS: -XX:MaxDirectMemorySize=24m"):        true,
+		withVariable("EXTRA_ARGS: -XX:+UseCompactObjectHeaders"):             true,
 		withVariable("EXTRA_ARGS: -XX:+UseZGC"):                              true,
 		withVariable("KAFKA_JMX_OPTS: -Xmn100m"):                             true,
 		withVariable(`KAFKA_LOG4J_OPTS: "${OPTIONS}"`):                       true,

@@ -40,6 +40,7 @@ func strimziResources(resource kubefile.Node, all nodePools) (Resources, []Refus
 		r.heapPercent = min(r.heapPercent, other.heapPercent) // 0 unless all heaps follow the memory
 		r.ipv4Only = r.ipv4Only && other.ipv4Only
 	}
+	r.readPoolJVMs(pools, kafka)
 	if err != nil {
 		return Resources{Heap: Limit{Err: err}, Memory: Limit{Err: err}}, nil
 	}

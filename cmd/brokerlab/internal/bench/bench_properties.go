@@ -46,6 +46,9 @@ func (o *benchOptions) loadProperties(env cli.Env) error {
 	if err := o.useFileLimits(serverconfig.ResourcesOf(config)); err != nil {
 		return cli.NotRun(err)
 	}
+	if o.collector.Name != "" {
+		fmt.Fprint(env.Stderr, labelled("collector", o.collector.String()))
+	}
 	o.noteNotCopied(broker)
 	return nil
 }

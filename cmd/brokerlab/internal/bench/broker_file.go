@@ -23,6 +23,7 @@ type brokerFile struct {
 
 	notCopied []string // what the lab does not take from the file
 	stated    []statedLimit
+	collector serverconfig.Collector // of the lab's Kafka; zero without one
 }
 
 // addFileFlags adds the flags. verb says what the command does with the broker.

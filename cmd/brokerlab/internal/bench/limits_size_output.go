@@ -14,6 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/base/outcome"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/bench/connbench"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
 // answerLines is the height of one broker's answer. The report and the JSON have the rest.
@@ -28,6 +29,8 @@ type namedSize struct {
 	Stated []statedLimit `json:"stated,omitempty"`
 	// StatedOptions are the JVM options of --properties that the measured broker had.
 	StatedOptions []string `json:"statedJvmOptions,omitempty"`
+	// Collector is that of the measured JVM, if --properties is given.
+	Collector serverconfig.Collector `json:"collector,omitzero"`
 	// StrimziListener is the listener of a Kafka resource whose configuration.maxConnections takes the proposal.
 	StrimziListener string `json:"strimziListener,omitempty"`
 }
@@ -36,6 +39,9 @@ type namedSize struct {
 func (o *limitsSizeOptions) named(name string, z *connbench.Size) namedSize {
 	z.Unknown = append(z.Unknown, o.notCopied...)
 	named := namedSize{Name: name, Size: z, Stated: o.stated, StatedOptions: o.products.base.JVMOptions}
+	if z.Target.MaxHeap > 0 { // the other targets have no JVM
+		named.Collector = o.collector
+	}
 	if len(z.Configs) > 0 && z.Key != connbench.MaxSSLConnections {
 		named.StrimziListener = o.strimziListener
 	}
@@ -77,8 +83,11 @@ func labelled(label, text string) string { return textfmt.Hanging(label+": ", te
 func (z namedSize) findings() string {
 	var text strings.Builder
 	text.WriteString(labelled("target", z.target()))
-	if len(z.Stated)+len(z.StatedOptions) > 0 {
-		text.WriteString(labelled("using", z.statedLimits()))
+	if limits := z.statedLimits(); limits != "" {
+		text.WriteString(labelled("using", limits))
+	}
+	if z.Collector.Name != "" {
+		text.WriteString(labelled("collector", z.Collector.String()))
 	}
 	if z.Proposal == 0 {
 		return text.String()
@@ -190,7 +199,12 @@ func (z namedSize) statedLimits() string {
 	for _, limit := range z.Stated {
 		limits = append(limits, limit.String())
 	}
-	return strings.Join(append(limits, z.StatedOptions...), "; ")
+	for _, option := range z.StatedOptions {
+		if serverconfig.CollectorOf(option) == "" { // the collector has a line of its own
+			limits = append(limits, option)
+		}
+	}
+	return strings.Join(limits, "; ")
 }
 
 func (z namedSize) backlog() string {

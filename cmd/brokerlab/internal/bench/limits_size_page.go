@@ -102,6 +102,9 @@ func (z namedSize) paragraphs() []string {
 	if len(z.Stated) > 0 {
 		text = append(text, "Using: "+z.statedLimits())
 	}
+	if z.Collector.Name != "" {
+		text = append(text, "Collector: "+z.Collector.String())
+	}
 	if z.Proposal > 0 {
 		text = append(text, "Applications: "+connectionsPerApplication)
 	}

@@ -96,13 +96,30 @@ func (o *brokerFile) useFileLimit(name string, limit serverconfig.Limit, remedy 
 	return nil
 }
 
-// useFileJVM gives the file's heap and JVM options to those of the products that are Apache Kafka.
+// useFileJVM gives the file's heap, collector and JVM options to those of the products that are Apache Kafka.
 func (o *brokerFile) useFileJVM(products *benchProducts, r serverconfig.Resources) error {
 	if !slices.ContainsFunc(products.targets, func(t string) bool { return strings.HasPrefix(t, "kafka") }) {
 		return nil
 	}
 	products.base.JVMOptions = r.JVMOptions
-	return errors.Join(o.useFileHeap(products, r), r.JVMOptionsErr)
+	return errors.Join(o.useFileHeap(products, r), cmp.Or(r.JVMOptionsErr, o.useFileCollector(products, r)))
+}
+
+// useFileCollector selects the collector that the file's JVM runs. For a file without a JVM, such as server.properties,
+// the shell may name one.
+func (o *brokerFile) useFileCollector(products *benchProducts, r serverconfig.Resources) (err error) {
+	const variable = "KAFKA_JVM_PERFORMANCE_OPTS"
+	o.collector, err = r.Collector()
+	switch {
+	case r.StatesJVM:
+		products.base.JVMOptions = append([]string{o.collector.Option()}, r.JVMOptions...)
+	case os.Getenv(variable) != "":
+		o.collector = serverconfig.Collector{Name: "Java's choice on this machine", Source: variable + " of this shell"}
+		for _, option := range kafkahome.Options(os.Getenv) {
+			o.collector.Name = cmp.Or(serverconfig.CollectorOf(option), o.collector.Name)
+		}
+	}
+	return err
 }
 
 // useFileHeap makes the file's heap the default for --heap. The shell's heap says nothing about the file's broker.

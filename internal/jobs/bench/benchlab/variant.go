@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -91,8 +90,6 @@ func (v *Variant) buildTopology(name string) (*topology.Lab, error) {
 	return file.Resolve("")
 }
 
-var collectorOption = regexp.MustCompile(`\A-XX:\+Use\w+GC\z`)
-
 // jvmVariables returns the variables that give Kafka the variant's heap and JVM options.
 func (v *Variant) jvmVariables() map[string]topology.Text {
 	variables := map[string]topology.Text{}
@@ -105,14 +102,20 @@ func (v *Variant) jvmVariables() map[string]topology.Text {
 		return variables
 	}
 	performance := kafkahome.PerformanceOptions(os.Getenv)
-	last := strings.Fields(os.Getenv("KAFKA_OPTS"))                          // these end the command line, so they win
-	if slices.ContainsFunc(v.Base.JVMOptions, collectorOption.MatchString) { // a JVM with two collectors does not start
-		performance = slices.DeleteFunc(performance, collectorOption.MatchString)
-		last = slices.DeleteFunc(last, collectorOption.MatchString)
+	last := strings.Fields(os.Getenv("KAFKA_OPTS")) // these end the command line, so they win
+	isCollector := func(option string) bool { return serverconfig.CollectorOf(option) != "" }
+	own := slices.Clone(v.Base.JVMOptions)
+	if i := slices.IndexFunc(own, isCollector); i >= 0 { // a JVM with two collectors does not start
+		collector := own[i]
+		performance = slices.DeleteFunc(performance, func(o string) bool { return isCollector(o) && o != collector })
+		last = slices.DeleteFunc(last, isCollector)
+		if slices.Contains(performance, collector) { // a baseline compares the options in their order
+			own = slices.Delete(own, i, i+1)
+		}
 	}
 	// An empty value would select the default options.
 	variables["KAFKA_JVM_PERFORMANCE_OPTS"] = topology.Text(cmp.Or(strings.Join(performance, " "), "-server"))
-	variables["KAFKA_OPTS"] = topology.Text(strings.Join(append(last, v.Base.JVMOptions...), " "))
+	variables["KAFKA_OPTS"] = topology.Text(strings.Join(append(last, own...), " "))
 	return variables
 }
 
