@@ -18,7 +18,8 @@ func drawCharts(sample *observe.Sample, history []moment) map[chartKey]template.
 			if idle(history, key) {
 				continue
 			}
-			t, l := timeline(history, key), &rows[i]
+			t := timeline(history, key)
+			l := &rows[i]
 			inherited := func(total observe.Listener) bool { return l.Shares(&total) && total.Limit.Value == l.Limit.Value }
 			if i < len(b.Listeners) && slices.ContainsFunc(b.Totals, inherited) {
 				t.Limits = nil // the total reaches it first, and its chart has it
@@ -50,7 +51,8 @@ func timeline(history []moment, key chartKey) report.Timeline {
 		for i, m := range history {
 			l := m.listeners[key]
 			c := count(&l)
-			s.Points[i], known = report.Point{At: m.at.Sub(history[0].at), Value: float64(c.N), Unknown: !c.Known}, known || c.Known
+			s.Points[i] = report.Point{At: m.at.Sub(history[0].at), Value: float64(c.N), Unknown: !c.Known}
+			known = known || c.Known
 			if c.Lower {
 				s.Source = "lower bound"
 			}
@@ -70,16 +72,18 @@ func timeline(history []moment, key chartKey) report.Timeline {
 func limitLines(history []moment, key chartKey) (lines []report.Limit) {
 	var before observe.Limit
 	for _, m := range history {
-		limit, at := m.listeners[key].Limit, m.at.Sub(history[0].at)
+		limit := m.listeners[key].Limit
 		if limit == before || limit.Name == "" { // a gap is not a change
 			continue
 		}
+		at := m.at.Sub(history[0].at)
 		if before.Set() {
 			lines[len(lines)-1].Until = at
 		}
-		if before = limit; limit.Set() {
+		if limit.Set() {
 			lines = append(lines, report.Limit{Name: limit.Name, Value: float64(limit.Value), From: at, Series: "broker"})
 		}
+		before = limit
 	}
 	return lines
 }
