@@ -19,9 +19,10 @@ type Identity struct {
 	Listeners []string // the listeners on which the client gets the principal; empty if no listener was considered
 	Notes     []string
 
-	// If no listener was considered: the client listeners that can give the principal, and the others.
-	giving []string
-	others []serverconfig.Listener
+	// If no listener was considered: the client listeners on which a client can have the principal, and those on which
+	// none can.
+	listenersWithPrincipal    []string
+	listenersWithoutPrincipal []serverconfig.Listener
 }
 
 // Identify returns the principal of a client. who is Type:name or the subject of a certificate. listener may be "": a subject
