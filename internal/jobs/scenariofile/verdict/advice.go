@@ -132,6 +132,14 @@ func (g *Group) healthyCondition(prefix string) string {
 	return keys
 }
 
+// longTimeout returns the timeout of a step that waits for clients that have been slow already.
+func (g *Group) longTimeout() string {
+	if needed := g.startTime() + g.Round; needed > time.Minute {
+		return (2 * needed).String()
+	}
+	return "2m"
+}
+
 // startTime returns how long the group's rate takes to start all its clients, in whole seconds.
 func (g *Group) startTime() time.Duration {
 	if g.Spec.Rate == 0 {

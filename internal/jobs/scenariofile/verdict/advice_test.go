@@ -4,15 +4,18 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-func TestGroupsThatRacedForSlotsAreAdvisedOnlyTheirSum(t *testing.T) {
-	p := planSteps(t, "behaviour: idle", "{disconnect: a}, {connect: [a, other], for: 1s}")
-	l := NewLedger(p)
-	l.Begin(&p.Steps[2])
-	l.Add(Tallies{"a": periodOf('s'), "other": periodOf('g')}, time.Now())
-	l.Pass(nil)
-	if got := l.Unchecked(); len(got) != 1 || !strings.HasSuffix(got[0], "assert: {connected: 1}}") {
-		t.Errorf("unchecked = %q, want one line with a condition on both groups", got)
+func TestTheStepThatAwaitsSlowClientsHasOneTimeoutThatIsLongEnough(t *testing.T) {
+	for round, want := range map[time.Duration]string{time.Second: "2m", 20 * time.Second: "2m", 5 * time.Minute: "10m0s"} {
+		g := groupOf("slow", &fleet.Tally{})
+		g.Round = round
+		g.History.service.withoutOutcome = 1
+		advice := new(Ledger).withoutOutcome(g)[0]
+		if strings.Count(advice, "timeout:") != 1 || !strings.HasSuffix(advice, "timeout: "+want+"}") {
+			t.Errorf("advice for a round of %v = %s, want only the timeout %s", round, advice, want)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package verdict
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -81,10 +82,10 @@ func (l *Ledger) withoutOutcome(g *Group) []string {
 	if n == 0 {
 		return nil
 	}
-	keys := g.healthyCondition(g.Spec.Name + ".")
+	keys, _, _ := strings.Cut(g.healthyCondition(g.Spec.Name+"."), ", timeout: ")
 	if g.Requests && g.Spec.App == nil && g.Spec.Acks != "0" {
 		keys += fmt.Sprintf(", assert: {%s.errors: 0}", g.Spec.Name)
 	}
 	return []string{fmt.Sprintf("%d of %d clients of group %s, still without a connection or a first response at the end; %s",
-		n, g.Spec.Count, g.Spec.Name, l.addWhileRunning(g, "{"+keys+", timeout: 2m}"))}
+		n, g.Spec.Count, g.Spec.Name, l.addWhileRunning(g, "{"+keys+", timeout: "+g.longTimeout()+"}"))}
 }
