@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
@@ -12,9 +11,6 @@ import (
 
 // This file writes the steps and conditions that settle what is unchecked. Users paste them, so they must pass on a run
 // like the one that has ended. A step without a place belongs at the end of the file.
-
-// allGroups stands for the names of the groups that get the same advice. No name can have it.
-const allGroups = "\x00"
 
 // needsPrefix reports whether a condition that fits one group could be false or refused for another.
 func (l *Ledger) needsPrefix(all Groups) bool {
@@ -26,41 +22,42 @@ func (l *Ledger) needsPrefix(all Groups) bool {
 }
 
 // explain returns why a group has not tried a change, and which steps would make it do so. prefix comes before the
-// metrics of their conditions.
-func (l *Ledger) explain(c *untriedChange, g *Group, prefix string) (problem, remedy string) {
-	expected := l.expectedCondition(g, prefix)
-	connect := fmt.Sprintf("{connect: %s, %s}", allGroups, expected)
-	reconnect := fmt.Sprintf("add the steps {disconnect: %s} and ", allGroups)
+// metrics of their conditions. Their actions name groups, which are all that get this advice.
+func (l *Ledger) explain(c *untriedChange, g *Group, prefix, groups string) (problem, remedy string) {
+	expected := l.expectedStep(g, prefix)
+	connect := expected.connecting(groups)
+	reconnect := addSteps(disconnecting(groups), connect)
 	unlessLetIn := ""
 	if g.isExcluded() && g.History.exclusion.step < c.step.Number {
-		unlessLetIn = fmt.Sprintf("; if the change should let it in, give the last of those steps %s instead", g.healthyCondition(prefix))
+		unlessLetIn = fmt.Sprintf("; if the change should let it in, give the last of those steps %s instead",
+			g.healthyStep(prefix).keys())
 	}
 	switch state := c.state(); {
 	case state == awaitsCountdown && !g.isExpectedLockedOut():
-		return l.explainCountdown(c, g, prefix)
+		return l.explainCountdown(c, g, prefix, groups)
 	case g.stopped && state == awaitsRecovery:
-		return "it was disconnected before all its clients were seen unharmed", "add the step " + connect + unlessLetIn
+		return "it was disconnected before all its clients were seen unharmed", addSteps(connect) + unlessLetIn
 	case g.stopped:
-		return "it is disconnected, and has not tried the change", "add the step " + connect + unlessLetIn
+		return "it is disconnected, and has not tried the change", addSteps(connect) + unlessLetIn
 	case g.isExpectedLockedOut() && !g.isConnectedAndDenied():
 		// A disconnect would hide a client that has stayed connected.
-		return "no condition says that it is still locked out",
-			fmt.Sprintf("add the steps {until: {%s.%s: 0}} and %s", g.Spec.Name, g.healthMetric(), connect+unlessLetIn)
+		lockedOut := advisedStep{until: g.conditionOn(g.healthMetric(), 0)}
+		return "no condition says that it is still locked out", addSteps(lockedOut, connect) + unlessLetIn
 	case g.isExpectedLockedOut() && !l.keepsOldLogins(g):
-		return "no condition says that it is still denied", fmt.Sprintf("add the step {%s}", expected) + unlessLetIn
+		return "no condition says that it is still denied", addSteps(expected) + unlessLetIn
 	case state == awaitsReconnect && l.hasOldPassword(g):
-		return l.explainOldPassword(g, reconnect)
+		return l.explainOldPassword(g, groups)
 	case state == awaitsReconnect:
-		return "not all its clients have connected since", reconnect + connect + unlessLetIn
+		return "not all its clients have connected since", reconnect + unlessLetIn
 	case state == awaitsWindow && g.isExcluded():
-		return "it has not run for a whole quota window", fmt.Sprintf("add the steps {for: %v} and {%s}", c.needs.Window, expected)
+		return "it has not run for a whole quota window", addSteps(advisedStep{duration: c.needs.Window}, expected)
 	case state == awaitsWindow:
 		return "it has not run for a whole quota window",
-			fmt.Sprintf("add the step {for: %v, assert: {%s%s}}", c.needs.Window, prefix, g.quotaCondition())
+			addSteps(advisedStep{duration: c.needs.Window, assert: prefix + g.quotaCondition()})
 	case g.isExcluded(): // some of its clients may have given up
-		return "no condition says that it is still kept out", reconnect + connect + unlessLetIn
+		return "no condition says that it is still kept out", reconnect + unlessLetIn
 	case state == awaitsCondition:
-		return "no condition has covered it since", fmt.Sprintf("add the step {%s}", expected)
+		return "no condition has covered it since", addSteps(expected)
 	}
 	return cmp.Or(g.describeHarm(nil), "it had not recovered") + " afterwards, and no condition says so", g.awaitRecovery(prefix)
 }
@@ -84,34 +81,36 @@ func (l *Ledger) hasOldPassword(g *Group) bool {
 	return isRevoked && !o.IsTLS
 }
 
-// explainOldPassword is [Ledger.explain] for a group whose next login fails. reconnect begins the steps that connect it again.
-func (l *Ledger) explainOldPassword(g *Group, reconnect string) (problem, remedy string) {
-	name := g.Spec.Name
-	usePassword := fmt.Sprintf("{use-password: {%s: PASSWORD}}", name)
+// explainOldPassword is [Ledger.explain] for a group whose next login fails.
+func (l *Ledger) explainOldPassword(g *Group, groups string) (problem, remedy string) {
+	usePassword := advisedStep{action: fmt.Sprintf("use-password: {%s: PASSWORD}", g.Spec.Name)}
+	noneServed := g.conditionOn(g.healthMetric(), 0)
 	if session := l.plan.Applied(l.step.After, g.Spec.Broker, g.Spec, plan.SessionConfig).Duration(); session != plan.Never {
+		lockout := advisedStep{until: noneServed, timeout: (session + g.Round + time.Minute).String()}
 		return "its clients have the old password, and have not logged in since", fmt.Sprintf(
-			"to keep it working, follow that step with %s; to expect its lockout, add the step {until: {%s.%s: 0}, timeout: %v}",
-			usePassword, name, g.healthMetric(), session+g.Round+time.Minute)
+			"to keep it working, follow that step with %s; to expect its lockout, %s", usePassword, addSteps(lockout))
 	}
+	disconnect := disconnecting(groups)
+	goodLogins := g.healthyStep(g.Spec.Name + ".").connecting(groups)
+	failedLogins := advisedStep{duration: 5 * time.Second, assert: noneServed}.connecting(groups)
 	return "its clients have the old password, and stay connected without a restart or " + plan.SessionConfig, fmt.Sprintf(
-		"to keep it working, end the file with %s, {disconnect: %s} and {connect: %[2]s, %s}; "+
-			"to expect only that new logins fail, %s{connect: %[2]s, for: 5s, assert: {%[5]s.%s: 0}}",
-		usePassword, allGroups, g.healthyCondition(name+"."), reconnect, name, g.healthMetric())
+		"to keep it working, end the file with %s, %s and %s; to expect only that new logins fail, %s",
+		usePassword, disconnect, goodLogins, addSteps(disconnect, failedLogins))
 }
 
-// expectedCondition returns the keys of a step that passes if the group stays as it is, also after a new connect.
-func (l *Ledger) expectedCondition(g *Group, prefix string) string {
+// expectedStep returns a step that passes if the group stays as it is, also after a new connect.
+func (l *Ledger) expectedStep(g *Group, prefix string) advisedStep {
 	exclusion := &g.History.exclusion
 	hasNewCount := g.isUnexpectedlyUnserved() && !exclusion.isByLogin && !exclusion.isByDenial
 	switch {
 	case g.isExcluded() && !hasNewCount:
-		return exclusion.condition
+		return exclusion.check
 	case l.isDenied(g):
-		return fmt.Sprintf(`until: {%s.denied: "> 0"}`, g.Spec.Name)
+		return advisedStep{until: g.conditionOn("denied", aboveZero)}
 	case g.isUnexpectedlyUnserved() && !l.mayStillBeServed(g), l.hasRacedForSlots(g):
 		return l.expectUnserved(g)
 	}
-	return g.healthyCondition(prefix)
+	return g.healthyStep(prefix)
 }
 
 // isDenied reports whether a group has had denials since it last recovered.
@@ -119,17 +118,17 @@ func (l *Ledger) isDenied(g *Group) bool {
 	return g.Spec.Acks != "0" && l.harmOf(g.Spec.Name).current[denials].count > 0
 }
 
-// healthyCondition returns the keys of a step that waits until the group's clients are served.
-func (g *Group) healthyCondition(prefix string) string {
-	keys := "until: {" + prefix + string(g.healthMetric()) + ": 100%}"
+// healthyStep returns a step that waits until the group's clients are served.
+func (g *Group) healthyStep(prefix string) advisedStep {
+	step := advisedStep{until: prefix + string(g.healthMetric()) + ": " + allClients}
 	if g.stalls() { // its clients are never served
-		keys = fmt.Sprintf(`until: {%sconnections: "> 0"}`, prefix)
+		step.until = prefix + "connections: " + aboveZero
 	}
 	const usualTime = 15 * time.Second // half of the default timeout
 	if needed := g.startTime() + g.Round; needed > usualTime {
-		keys += fmt.Sprintf(", timeout: %v", 2*needed)
+		step.timeout = (2 * needed).String()
 	}
-	return keys
+	return step
 }
 
 // longTimeout returns the timeout of a step that waits for clients that have been slow already.
@@ -152,7 +151,7 @@ func (g *Group) startTime() time.Duration {
 func (g *Group) quotaCondition() string {
 	switch {
 	case g.WasThrottled():
-		return `throttled: "> 0"`
+		return "throttled: " + aboveZero
 	case g.Spec.App != nil:
 		return "working: 100%"
 	case g.Spec.Acks == "0" || !g.Requests:
@@ -172,8 +171,8 @@ func (g *Group) awaitRecovery(prefix string) string {
 	if conditions[0] == g.quotaCondition() {
 		conditions = conditions[:len(conditions)-1]
 	}
-	return fmt.Sprintf("add the steps {%s} and {for: %v, assert: {%s%s}}",
-		g.healthyCondition(prefix), max(5*time.Second, 2*g.Round), prefix, strings.Join(conditions, ", "+prefix))
+	unharmed := advisedStep{duration: max(5*time.Second, 2*g.Round), assert: prefixed(prefix, conditions...)}
+	return addSteps(g.healthyStep(prefix), unharmed)
 }
 
 // mayStillBeServed reports whether the unserved clients of a group may only need more time: they are recovering from a
@@ -224,58 +223,60 @@ func (l *Ledger) hasRacedForSlots(g *Group) bool {
 	return hasRivals && running.lacksSlots[step] && !running.hasApps && !l.hasCauseBesideLimits(g)
 }
 
-// expectUnserved returns the keys of a step that expects the clients that a group lacks.
-func (l *Ledger) expectUnserved(g *Group) string {
+// expectUnserved returns a step that expects the clients that a group lacks.
+func (l *Ledger) expectUnserved(g *Group) advisedStep {
 	served := g.Spec.Count - g.History.service.unserved
-	count := fmt.Sprintf("%s.%s: %d", g.Spec.Name, g.healthMetric(), served)
+	count := g.conditionOn(g.healthMetric(), served)
 	switch {
 	case g.Spec.App != nil && served > 0: // the connections of applications race too
-		count = g.Spec.Name + `.working: "< 100%"`
+		count = g.conditionOn("working", someClients)
 	case l.hasRacedForSlots(g):
 		count = fmt.Sprintf("connected: %d", l.finalCensus().connected)
 	}
-	return "for: 3s, assert: {" + count + "}"
+	return advisedStep{duration: 3 * time.Second, assert: count}
 }
 
 // expectEpisode returns the edit that expects an episode of harm, by a metric with its prefix.
 func (l *Ledger) expectEpisode(s harmEpisode, metric string) string {
+	harm := metric + ": " + aboveZero
 	switch {
 	case !s.outlastsFrom:
-		return fmt.Sprintf(`add {%s: "> 0"} to the assert of step %d`, metric, s.from.Number)
+		return fmt.Sprintf("add {%s} to the assert of step %d", harm, s.from.Number)
 	case s.from == l.step:
-		return fmt.Sprintf(`add the step {until: {%s: "> 0"}}`, metric)
+		return addSteps(advisedStep{until: harm})
 	}
-	return fmt.Sprintf(`add the step {until: {%s: "> 0"}} before step %d`, metric, s.from.Number+1)
+	return fmt.Sprintf("%s before step %d", addSteps(advisedStep{until: harm}), s.from.Number+1)
 }
 
 // expectBacklog returns the edit that expects a group to be throttled and behind.
 func (g *Group) expectBacklog() string {
+	throttled := g.conditionOn("throttled", aboveZero)
 	switch {
 	case g.WasThrottled():
-		return fmt.Sprintf(`add the step {until: {%s.throttled: "> 0"}}`, g.Spec.Name)
+		return addSteps(advisedStep{until: throttled})
 	case g.Spec.App != nil:
-		return fmt.Sprintf(`add the step {until: {%s.working: "< 100%%"}, timeout: 2m}`, g.Spec.Name)
+		return addSteps(advisedStep{until: g.conditionOn("working", someClients), timeout: "2m"})
 	}
-	return fmt.Sprintf(`add the step {for: 15s, assert: {%s.throttled: "> 0"}}`, g.Spec.Name)
+	return addSteps(advisedStep{duration: 15 * time.Second, assert: throttled})
 }
 
 // startRest returns the edit that starts the other clients of a group. Its tally is nil if no step has connected it.
 func (l *Ledger) startRest(g *Group) string {
-	served := g.healthyCondition(g.Spec.Name + ".")
+	served := g.healthyStep(g.Spec.Name + ".")
 	switch {
 	case g.Tally == nil:
-		return fmt.Sprintf("remove the group, or add the step {connect: %s, %s}", g.Spec.Name, served)
+		return "remove the group, or " + addSteps(served.connecting(g.Spec.Name))
 	case g.Spec.Rate == 0:
 		return "they were queued behind clients that waited for a connection, so remove parallel"
 	}
-	return l.addWhileRunning(g, "{"+served+"}")
+	return l.addWhileRunning(g, served)
 }
 
 // addWhileRunning returns the edit that adds a step at the end of a group's latest run.
-func (l *Ledger) addWhileRunning(g *Group, step string) string {
+func (l *Ledger) addWhileRunning(g *Group, step advisedStep) string {
 	if !g.stopped {
-		return "add the step " + step
+		return addSteps(step)
 	}
 	disconnect := l.plan.Latest(l.step, func(s *plan.Step) bool { return s.Does.Disconnects && s.IsAbout(g.Spec.Name) })
-	return fmt.Sprintf("add the step %s before step %d", step, disconnect.Number)
+	return fmt.Sprintf("%s before step %d", addSteps(step), disconnect.Number)
 }

@@ -3,7 +3,6 @@ package verdict
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/plan"
@@ -123,35 +122,36 @@ func (c *untriedChange) awaitsExpiry(now time.Time) bool {
 }
 
 // explainCountdown is [Ledger.explain] for a countdown that has not run out.
-func (l *Ledger) explainCountdown(c *untriedChange, g *Group, prefix string) (problem, remedy string) {
-	expected := l.expectedCondition(g, prefix)
-	connect := fmt.Sprintf("{connect: %s, %s}", allGroups, expected)
+func (l *Ledger) explainCountdown(c *untriedChange, g *Group, prefix, groups string) (problem, remedy string) {
+	expected := l.expectedStep(g, prefix)
+	connect := expected.connecting(groups)
 	wait := (c.countdown.After + c.countdown.Unnoticed + time.Second - 1).Truncate(time.Second)
 	if c.countdown.Kind == plan.CertificateExpiry {
-		first := fmt.Sprintf("{disconnect: %s, for: %v}", allGroups, wait)
+		first := disconnecting(groups)
 		if g.stopped {
-			first = fmt.Sprintf("{for: %v}", wait)
+			first = advisedStep{}
 		}
+		first.duration = wait
 		return fmt.Sprintf("it has not connected after the certificate's %v have run out", c.countdown.After), addSteps(first, connect)
 	}
 
 	mustReconnect := slices.ContainsFunc(l.untried[g.Spec.Name], func(c *untriedChange) bool { return c.needs.Reconnects })
 	reconnectsInTime := g.Spec.Lifetime > 0 && g.Spec.Lifetime <= wait
-	var steps []string
+	var steps []advisedStep
 	switch {
 	case g.stopped:
-		steps = []string{connect}
+		steps = []advisedStep{connect}
 	case mustReconnect && !reconnectsInTime:
-		steps = []string{fmt.Sprintf("{disconnect: %s}", allGroups), connect}
+		steps = []advisedStep{disconnecting(groups), connect}
 	case c.countdown.startedAt.IsZero():
-		steps = []string{"{" + expected + "}"}
+		steps = []advisedStep{expected}
 	}
 	wait += time.Second
 	if g.isExcluded() || g.stalls() {
-		steps = append(steps, fmt.Sprintf("{for: %v}", wait), "{"+expected+"}")
+		steps = append(steps, advisedStep{duration: wait}, expected)
 	} else {
 		conditions := l.countdownConditions(c.countdown.Kind, g)
-		steps = append(steps, fmt.Sprintf("{for: %v, assert: {%s%s}}", wait, prefix, strings.Join(conditions, ", "+prefix)))
+		steps = append(steps, advisedStep{duration: wait, assert: prefixed(prefix, conditions...)})
 	}
 	if c.countdown.Kind == plan.RateWindow {
 		return fmt.Sprintf("it has not run for a whole window of the connection rate, %v", c.countdown.After), addSteps(steps...)
@@ -169,13 +169,4 @@ func (l *Ledger) countdownConditions(kind plan.CountdownKind, g *Group) []string
 		return []string{"working: 100%", "errors: 0"}
 	}
 	return []string{"dropped: 0"}
-}
-
-// addSteps returns the edit that adds steps at the end of the file.
-func addSteps(steps ...string) string {
-	last := len(steps) - 1
-	if last == 0 {
-		return "add the step " + steps[0]
-	}
-	return "add the steps " + strings.Join(steps[:last], ", ") + " and " + steps[last]
 }

@@ -1,7 +1,6 @@
 package verdict
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -12,10 +11,10 @@ import (
 
 // exclusion records that a passed condition has expected a group to be kept out, and that it has not been served since.
 type exclusion struct {
-	step       int    // of that condition; 0 if the group is not kept out
-	condition  string // the keys of a step that passes if the group is still kept out after a new connect
-	isByLogin  bool   // a login has failed, and all clients of a group have the same credentials
-	isByDenial bool   // requests were denied, on connections that may still be open
+	step       int         // of that condition; 0 if the group is not kept out
+	check      advisedStep // a step that passes if the group is still kept out after a new connect
+	isByLogin  bool        // a login has failed, and all clients of a group have the same credentials
+	isByDenial bool        // requests were denied, on connections that may still be open
 }
 
 // lockout says whether a whole group was kept out at the latest reading that could tell.
@@ -74,21 +73,19 @@ func (l *Ledger) noteExclusions(passed []topology.Check) {
 			return g.isMeasuredBy(&c) && (all.expectsHarm(&c, g) || all.expectsUnserved(&c, g))
 		})
 		h := l.history(g.Spec.Name)
-		exclude := func(format string, args ...any) {
-			h.exclusion = exclusion{step: l.step.Number, condition: fmt.Sprintf(format, args...)}
-		}
+		exclude := func(check advisedStep) { h.exclusion = exclusion{step: l.step.Number, check: check} }
 		switch {
 		case g.stopped:
 		case isExpected && g.Counts[fleet.CountDenied] > 0:
-			exclude(`until: {%s.denied: "> 0"}`, g.Spec.Name)
+			exclude(advisedStep{until: g.conditionOn("denied", aboveZero)})
 			h.exclusion.isByDenial = true
 		case isExpected && g.Counts[fleet.CountFailed] > 0:
-			exclude(`until: {%s.failed: "> 0"}`, g.Spec.Name)
+			exclude(advisedStep{until: g.conditionOn("failed", aboveZero)})
 			h.exclusion.isByLogin = true
 		case isServed:
 			h.exclusion = exclusion{}
 		case isExpected && g.Lacking() > 0 && !l.awaitsFaultRecovery(g):
-			exclude("for: 5s, assert: {%s.%s: %d}", g.Spec.Name, g.healthMetric(), g.Spec.Count-g.Lacking())
+			exclude(advisedStep{duration: 5 * time.Second, assert: g.conditionOn(g.healthMetric(), g.Spec.Count-g.Lacking())})
 		case isExpected && g.isExcluded():
 			h.exclusion.step = l.step.Number
 		}

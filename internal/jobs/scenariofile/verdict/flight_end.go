@@ -3,7 +3,6 @@ package verdict
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
@@ -82,10 +81,11 @@ func (l *Ledger) withoutOutcome(g *Group) []string {
 	if n == 0 {
 		return nil
 	}
-	keys, _, _ := strings.Cut(g.healthyCondition(g.Spec.Name+"."), ", timeout: ")
+	served := g.healthyStep(g.Spec.Name + ".")
+	served.timeout = g.longTimeout()
 	if g.Requests && g.Spec.App == nil && g.Spec.Acks != "0" {
-		keys += fmt.Sprintf(", assert: {%s.errors: 0}", g.Spec.Name)
+		served.assert = g.conditionOn("errors", 0)
 	}
 	return []string{fmt.Sprintf("%d of %d clients of group %s, still without a connection or a first response at the end; %s",
-		n, g.Spec.Count, g.Spec.Name, l.addWhileRunning(g, "{"+keys+", timeout: "+g.longTimeout()+"}"))}
+		n, g.Spec.Count, g.Spec.Name, l.addWhileRunning(g, served))}
 }

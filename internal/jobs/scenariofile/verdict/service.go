@@ -167,11 +167,11 @@ func (l *Ledger) unexpectedlyUnserved(g *Group) []string {
 	if !g.isUnexpectedlyUnserved() {
 		return l.withoutOutcome(g)
 	}
-	all := fmt.Sprintf("{until: {%s.%s: 100%%}, timeout: 2m}", g.Spec.Name, g.healthMetric())
+	all := advisedStep{until: g.conditionOn(g.healthMetric(), allClients), timeout: "2m"}
 	remedy := "to wait for them, " + l.addWhileRunning(g, all)
 	if !l.mayStillBeServed(g) {
 		remedy = fmt.Sprintf("require {%s.%s: 100%%} to fail with the cause, or to expect it, %s",
-			g.Spec.Name, g.healthMetric(), l.addWhileRunning(g, "{"+l.expectUnserved(g)+"}"))
+			g.Spec.Name, g.healthMetric(), l.addWhileRunning(g, l.expectUnserved(g)))
 	}
 	return []string{fmt.Sprintf("%d of %d clients of group %s, not %s at the end; %s",
 		g.History.service.unserved, g.Spec.Count, g.Spec.Name, g.healthMetric(), remedy)}

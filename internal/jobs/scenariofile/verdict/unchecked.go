@@ -16,11 +16,12 @@ func (l *Ledger) Unchecked() []string {
 	type finding struct {
 		step    *plan.Step // nil if the group was never checked
 		problem string
-		remedy  string // with GROUPS in place of the names
+		remedy  string // without the names of the groups
 	}
 	var lines []string
 	var findings []finding
 	groups := map[finding][]string{}
+	remedies := map[finding]func(groups string) string{}
 	all := l.Groups()
 	needsPrefix := l.needsPrefix(all)
 	for _, g := range all {
@@ -29,6 +30,7 @@ func (l *Ledger) Unchecked() []string {
 			prefix = g.Spec.Name + "."
 		}
 		var f finding
+		var remedy func(groups string) string
 		change := l.worstUntried(g)
 		harm := slices.Concat(l.unexpectedHarm(g), l.unexpectedlyUnserved(g))
 		lines = append(lines, harm...)
@@ -40,14 +42,20 @@ func (l *Ledger) Unchecked() []string {
 			continue // the remedy for that harm checks the group
 		case change != nil:
 			f.step = change.step
-			f.problem, f.remedy = l.explain(change, g, prefix)
+			f.problem, _ = l.explain(change, g, prefix, "")
+			remedy = func(groups string) string {
+				_, steps := l.explain(change, g, prefix, groups)
+				return steps
+			}
 		case !l.checked[g.Spec.Name]:
 			f.problem = "no condition on a client metric covers it"
-			f.remedy = l.addWhileRunning(g, "{"+l.expectedCondition(g, prefix)+"}")
+			remedy = func(string) string { return l.addWhileRunning(g, l.expectedStep(g, prefix)) }
 		default:
 			continue
 		}
+		f.remedy = remedy("")
 		if groups[f] == nil {
+			remedies[f] = remedy
 			findings = append(findings, f)
 		}
 		groups[f] = append(groups[f], g.Spec.Name)
@@ -57,7 +65,7 @@ func (l *Ledger) Unchecked() []string {
 		if f.step != nil {
 			subject = fmt.Sprintf("the change of step %d (line %d) for %s", f.step.Number, f.step.At.Line, subject)
 		}
-		remedy := strings.ReplaceAll(f.remedy, allGroups, "["+strings.Join(groups[f], ", ")+"]")
+		remedy := remedies[f]("[" + strings.Join(groups[f], ", ") + "]")
 		lines = append(lines, fmt.Sprintf("%s: %s; %s", subject, f.problem, remedy))
 	}
 	return slices.Concat(l.families.Unchecked(), lines, l.unansweredClients())
@@ -123,9 +131,9 @@ func (all Groups) UnreadPartitions() []string {
 	var lines []string
 	for _, g := range all {
 		if n := g.Health.Unread; n > 0 {
-			lines = append(lines, fmt.Sprintf("%s of topic %s, which no member of the consumer group %s reads at the end; "+
-				`add the step {until: {%s.rebalances: ">= 1", working: 100%%}, timeout: 1m}`,
-				textfmt.Plural(n, "partition"), g.Spec.Topic, g.Spec.App.GroupID, g.Spec.Name))
+			rebalanced := advisedStep{until: g.conditionOn("rebalances", `">= 1"`) + ", working: " + allClients, timeout: "1m"}
+			lines = append(lines, fmt.Sprintf("%s of topic %s, which no member of the consumer group %s reads at the end; %s",
+				textfmt.Plural(n, "partition"), g.Spec.Topic, g.Spec.App.GroupID, addSteps(rebalanced)))
 		}
 	}
 	return lines
