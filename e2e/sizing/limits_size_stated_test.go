@@ -157,7 +157,8 @@ func TestAHeapThatDoesNotFitGetsAMemoryAndAHeapThatDo(t *testing.T) {
 
 //nolint:paralleltest // sizing measures a broker under load
 func TestATightContainerIsToldToRaiseItsHeapAndItsMemory(t *testing.T) {
-	service := strings.NewReplacer("320m", "224m", "768m", "560m").Replace(harness.LimitedComposeService)
+	service := strings.NewReplacer("320m", "224m", "768m", "560m").Replace(harness.LimitedComposeService) +
+		"      KAFKA_JVM_PERFORMANCE_OPTS: -XX:+UseG1GC\n" // Kafka does not start in this heap with the serial collector
 	z := sizeFile(t, service, "--reserve", "0.5") // so that the limit is tight with any JVM
 	if !slices.Equal(z.Raise, []string{"heap", "memory"}) || z.MemoryNeededBytes <= z.MemoryBytes {
 		t.Errorf("result = %+v, want more heap and more memory", z)
