@@ -57,6 +57,23 @@ func TestKafkaGetsTheHeapOfItsFileUnlessTheLabsIsSmaller(t *testing.T) {
 	}
 }
 
+func TestTheHeapOfAFileComesWithItsSerialCollector(t *testing.T) {
+	t.Setenv("KAFKA_HEAP_OPTS", "")
+	t.Setenv("KAFKA_JVM_PERFORMANCE_OPTS", "")
+	const oneCPU = "    cpus: 1\n"
+	withZGC := strings.Replace(oneKafka, "home:", "env: {KAFKA_JVM_PERFORMANCE_OPTS: -XX:+UseZGC}, home:", 1)
+	for name, c := range map[string]struct{ lab, file, want string }{
+		"one CPU":              {oneKafka, serviceWith("-Xmx256m", 200) + oneCPU, "-XX:+UseSerialGC"},
+		"no limit":             {oneKafka, serviceWith("-Xmx256m", 200), ""},
+		"a larger heap":        {oneKafka, serviceWith("-Xmx4g", 200) + oneCPU, ""},
+		"the node's collector": {withZGC, serviceWith("-Xmx256m", 200) + oneCPU, "-XX:+UseZGC"},
+	} {
+		if got := netlab.Localize(loadWithFile(t, c.lab, c.file)).Nodes[0].Env["KAFKA_JVM_PERFORMANCE_OPTS"]; got != c.want {
+			t.Errorf("%s: options = %q, want %q", name, got, c.want)
+		}
+	}
+}
+
 func TestABrokerGetsTheDescriptorLimitOfItsFileUnlessTheMachinesIsLower(t *testing.T) {
 	t.Parallel()
 	most := int(machine.MaxDescriptors())

@@ -1,9 +1,12 @@
 package localize
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/machine"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
@@ -30,6 +33,21 @@ func (n *node) applyLimits() {
 		n.Env = map[string]string{}
 		maps.Copy(n.Env, n.written.Env)
 		n.Env[kafkahome.HeapVariable] = kafkahome.HeapOptions(heap.Value)
+		n.applyCollector(&stated)
+	}
+}
+
+// applyCollector gives Kafka the file's collector if that one has fixed generations, with which a heap holds far less
+// than with G1. The node's and the shell's options win.
+func (n *node) applyCollector(stated *serverconfig.Resources) {
+	const variable = "KAFKA_JVM_PERFORMANCE_OPTS"
+	getenv := func(name string) string { return cmp.Or(n.Env[name], os.Getenv(name)) }
+	isCollector := func(option string) bool { return serverconfig.CollectorOf(option) != "" }
+	hasOwn := getenv(variable) != "" || slices.ContainsFunc(strings.Fields(getenv("KAFKA_OPTS")), isCollector)
+	collector, err := stated.Collector()
+	hasFixedGenerations := err == nil && (collector.Name == "Serial" || collector.Name == "Parallel")
+	if hasFixedGenerations && !hasOwn {
+		n.Env[variable] = collector.Option()
 	}
 }
 
