@@ -28,8 +28,7 @@ func (f *File) CountBrokers() (count int, place string) {
 
 // countServices returns the number of brokers in the cluster of a Compose service, or no value if that is not known.
 func countServices(own *container.Service, services []container.Service) Setting {
-	quorum := quorumOf(own)
-	mayHaveOtherHosts := HasPlaceholder(quorumList(own)) || len(quorum) > countQuorumServices(services)
+	mayHaveOtherHosts := HasPlaceholder(quorumList(own)) || len(quorumOf(own)) > countQuorumServices(services)
 	if mayHaveOtherHosts {
 		return Setting{}
 	}
@@ -37,8 +36,7 @@ func countServices(own *container.Service, services []container.Service) Setting
 	total := 0
 	for i := range services {
 		s := &services[i]
-		areSeparate := isLoopbackVoter(own) && isLoopbackVoter(s)
-		isPeer := isBroker(s) && !areSeparate && mayShareCluster(quorum, quorumOf(s))
+		isPeer := isBroker(s) && mayShareCluster(own, s)
 		if s != own && !isPeer {
 			continue
 		}
@@ -107,7 +105,23 @@ func isLoopbackVoter(s *container.Service) bool {
 	return isController(s) && (quorum == "localhost/" || quorum == "127.0.0.1/")
 }
 
-func mayShareCluster(quorum, other []string) bool {
+// membersOf returns the other brokers and the controllers of a service's cluster.
+func membersOf(own *container.Service, services []container.Service) (members []*container.Service) {
+	for i := range services {
+		s := &services[i]
+		isNode := isBroker(s) || isController(s)
+		if s != own && isNode && mayShareCluster(own, s) {
+			members = append(members, s)
+		}
+	}
+	return members
+}
+
+func mayShareCluster(a, b *container.Service) bool {
+	if isLoopbackVoter(a) && isLoopbackVoter(b) {
+		return false
+	}
+	quorum, other := quorumOf(a), quorumOf(b)
 	isShared := func(host string) bool { return slices.Contains(other, host) }
 	return len(quorum) == 0 || len(other) == 0 || slices.ContainsFunc(quorum, isShared)
 }

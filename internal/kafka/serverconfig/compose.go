@@ -22,7 +22,10 @@ func parseEnvironment(name, text string, o Options) (*File, error) {
 	if !hasKey(variables, anyImageKey, onlyBrokerKey) {
 		return nil, &NotBrokerError{File: name, Kind: "an environment file without any broker setting, such as KAFKA_LISTENERS", Next: useServerProperties}
 	}
-	return fromContainer(&container.Service{Variables: variables}, name, o)
+	written := writtenVariables(variables)
+	f, err := fromContainer(&container.Service{Variables: variables}, name, o)
+	f.written = written
+	return f, err
 }
 
 // hasKey tells whether a variable sets a property that matches.
@@ -59,10 +62,12 @@ func parseCompose(name, text string, o Options) (*File, error) {
 	f.Services = brokers
 	f.Container = service
 	f.Project = services
+	f.members = membersOf(service, services)
+	f.written = service.AsWritten
+	f.definitions = project.Written
+	f.LacksSettings = service.AbsentEnvFile != ""
+	f.LacksEnvFile = !project.HasDotEnv
 	f.brokers = countServices(service, services)
-	for i := range services {
-		f.AllPorts += "," + services[i].Network["ports"].Value
-	}
 	return f, nil
 }
 

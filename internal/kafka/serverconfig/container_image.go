@@ -117,7 +117,6 @@ func fromContainer(s *container.Service, where string, o Options) (*File, error)
 	}
 	m.JavaOptions = m.variables["KAFKA_OPTS"].Value
 	m.resources = containerResources(s)
-	m.fields = networkFields(s)
 	if !nativeImage.MatchString(s.Image.Value) {
 		m.refusals = append(heapRefusals(m.resources.heapSizes), m.resources.refusals()...)
 	}
@@ -148,7 +147,7 @@ func (m *image) set(key string, v container.Variable) {
 		if e.Key != "" {
 			m.Settings[e.Key] = Setting{
 				Value: e.Value, Where: place(v), Line: v.Line, Unknown: v.Unknown, FromDotEnv: v.FromDotEnv,
-				Template: templateOf(e.Key, key, v), lines: e.Lines,
+				Template: templateOf(e.Key, key, v), lines: e.Lines, variable: v.Name,
 			}
 		}
 	}

@@ -12,7 +12,10 @@ const (
 	HeapKey    = "heap"
 	NofileKey  = "nofile"
 	BrokersKey = "brokers"
-	QuotasKey  = kafkaPrefix + "quotas.type"
+	QuotasKey  = kafkaPrefix + "quotas"
+	// ServicesKey lists the Compose services of a cluster, and ReleaseKey has the release of an image with a variable.
+	ServicesKey = "services"
+	ReleaseKey  = "release"
 )
 
 // Deployment is what a file says about the surroundings of its broker.
@@ -20,9 +23,17 @@ type Deployment struct {
 	// Container is the Compose service that was read, and Project has all services of its file.
 	Container *container.Service
 	Project   []container.Service
-	AllPorts  string // the ports of all of them, each after a comma
 
-	fields map[string]*Field // see [File.Fields]
+	// FieldsErr says why [File.Fields] lacks a part of the deployment.
+	FieldsErr error
+	// LacksEnvFile is set if the Compose project has no .env here, and LacksSettings if the service lacks an optional
+	// env_file. Another machine may have them.
+	LacksEnvFile, LacksSettings bool
+
+	members     []*container.Service // the other Kafka nodes of Container's cluster
+	written     container.Written    // Container's fields, or the variables of an environment file
+	definitions container.Written    // the project's other fields
+	fields      map[string]*Field    // those of a Kafka resource
 }
 
 // IsComplete reports whether the broker is known to get no settings from a command, a build or an unknown image.

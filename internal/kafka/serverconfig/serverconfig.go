@@ -33,6 +33,7 @@ type Config struct {
 	AllowEveryone bool             // the value of allow.everyone.if.no.acl.found
 	Authorizer    string           // the value of authorizer.class.name; "" if there is no authorizer
 	Release       Release
+	Cluster       []string // see [File.ClusterServices]
 	Warnings      []string
 
 	resources  Resources
@@ -89,6 +90,7 @@ func FromFile(path string, file *File, overrides []string) (*Config, error) {
 		r.unknown[key] = s.Unknown
 	}
 	r.Warnings, r.Release = file.Warnings, file.Release
+	r.Cluster = file.ClusterServices()
 	r.resources = file.resources
 	r.incomplete = file.incomplete
 	return r.override(path, overrideFlag, overrides)

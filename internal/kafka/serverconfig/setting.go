@@ -11,7 +11,8 @@ type Setting struct {
 	InContainer string // the path of a store as its container has it; Value is the host's
 
 	IsImageDefault bool // no variable sets it: it is a default of Bitnami's image
-	FromDotEnv     bool // the value, or a part of it, is from a Compose project's .env
+	FromDotEnv     bool // the value, or a part of it, is from a Compose project's .env or from an env_file
 
-	lines string // see [javaprops.Entry]
+	variable string // the one of a container that sets it
+	lines    string // see [javaprops.Entry]
 }

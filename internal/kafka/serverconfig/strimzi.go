@@ -23,6 +23,10 @@ var (
 		`\Assl\.(cipher\.suites|protocol|enabled\.protocols|secure\.random\.implementation)\z`)
 )
 
+func isIgnoredByOperator(key string) bool {
+	return forbiddenKey.MatchString(key) && !allowedKey.MatchString(key)
+}
+
 // strimzi makes the properties that Strimzi's operator makes of a Kafka resource, without key stores and addresses.
 type strimzi struct {
 	*File
@@ -42,7 +46,7 @@ func readStrimzi(f *File, resource kubefile.Node, pools nodePools, o Options) (*
 	var tooLarge []Refusal
 	s.resources, tooLarge = strimziResources(resource, pools)
 	s.brokers = countReplicas(resource, pools)
-	s.fields = strimziFields(resource, pools)
+	s.fields, s.FieldsErr = strimziFields(resource, pools)
 	s.refusals = slices.Concat(s.refusals, strimziHeapRefusals(resource, pools), tooLarge)
 	s.dropEmptyEntries()
 	return s.File, nil
@@ -81,7 +85,7 @@ func (s *strimzi) read(resource kubefile.Node) {
 		s.refusals = append(s.refusals, l.refusals()...)
 	}
 	// The operator writes these last, so they win over a listener's fields.
-	s.copy("", kafka.Get("config"), func(key string) bool { return forbiddenKey.MatchString(key) && !allowedKey.MatchString(key) })
+	s.copy("", kafka.Get("config"), isIgnoredByOperator)
 	s.set(keyControllers, "CONTROLPLANE-9090", resource)
 	s.set(keyInterBroker, "REPLICATION-9091", resource)
 	s.set(keyListeners, strings.Join(s.listeners, ","), listeners)

@@ -41,17 +41,15 @@ type Difference struct {
 	Paste  string `json:"paste,omitempty"`
 
 	isRecordEmpty bool
-	hint          string // says Default or Nearest
+	hint          string // says Default or Nearest, or why New has ${...}
 }
 
 func (d Difference) String() string {
-	text := fmt.Sprintf("changed from %q to %q", d.Old, d.New)
+	old, current := aroundChange(d.Old, d.New)
+	text := fmt.Sprintf("changed from %q to %q", old, current)
 	switch d.Change {
 	case Added:
 		text = fmt.Sprintf("is %q, and is not under accepted", d.New)
-		if d.New == Any {
-			text = "uses .env, and is not under accepted; with any, every change of it passes"
-		}
 	case Removed:
 		text = fmt.Sprintf("removed from the config-file, and was %q", d.Old)
 	case Changed:
@@ -60,6 +58,23 @@ func (d Difference) String() string {
 		text = string(d.Risk) + ": " + text
 	}
 	return fmt.Sprintf("%s: %s: %s", d.Place, d.Key, strings.TrimSuffix(text+"; "+d.hint, "; "))
+}
+
+// aroundChange shortens two long lists or mappings to the items that differ.
+func aroundChange(old, current string) (shortOld, shortCurrent string) {
+	const longLine, ellipsis = 120, "..."
+	if len(old)+len(current) <= longLine {
+		return old, current
+	}
+	a, b := strings.SplitAfter(old, ","), strings.SplitAfter(current, ",")
+	var before, after string
+	for min(len(a), len(b)) > 1 && a[0] == b[0] {
+		a, b, before = a[1:], b[1:], ellipsis
+	}
+	for min(len(a), len(b)) > 1 && a[len(a)-1] == b[len(b)-1] {
+		a, b, after = a[:len(a)-1], b[:len(b)-1], ellipsis
+	}
+	return before + strings.Join(a, "") + after, before + strings.Join(b, "") + after
 }
 
 // YAMLEntry returns an entry for a node's "accepted" or "config".
@@ -72,33 +87,37 @@ func YAMLEntry(key, value string) string {
 
 // compare returns the differences of a node's record from its "accepted", those with a risk first, and the other entries.
 func compare(n *topology.Node, record []Entry) (differences Differences, unchanged []Entry) {
-	accepted := sourceOf(n).Accepted
-	before := map[string]string{}
-	for key, value := range accepted.Values {
-		before[key] = value
-		recorded := recordedValue(key, value)
-		isComparedByDigest := isDigest(value) || isDigest(recorded)
-		isVerbatim := value == Any || isComparedByDigest || serverconfig.IsFieldKey(key)
-		if !isVerbatim {
-			before[key] = recorded
-		}
-	}
+	accepted, file := sourceOf(n).Accepted, FileOf(n)
+	before := acceptedValues(accepted)
+	// A list of a Compose file from before 0.11.0 has no services, and has ${...} for .env although nobody chose that.
+	_, hasServices := before[serverconfig.ServicesKey]
+	lacksServices := file.Container != nil && !hasServices
 	for _, e := range record {
+		if lacksServices && e.IsFromEnvFile {
+			e.template = ""
+		}
 		switch old, wasThere := before[e.Key]; {
-		case !wasThere:
-			differences = append(differences, Difference{Key: e.Key, Change: Added, Place: e.Place, New: e.Proposed})
-		case e.matches(old), e.matches(digest(old)):
+		case !wasThere && e.isDefault, wasThere && e.matches(old), wasThere && e.matches(digest(old)):
 			unchanged = append(unchanged, e)
+		case !wasThere:
+			differences = append(differences, Difference{Key: e.Key, Change: Added, Place: e.Place, New: e.Value})
 		default:
-			differences = append(differences, Difference{
-				Key: e.Key, Change: Changed, Place: e.Place, Old: old,
-				New: e.successorOf(old),
-			})
+			differences = append(differences, e.changeFrom(old, file))
 		}
 		delete(before, e.Key)
 	}
 	for key, old := range before {
-		differences = append(differences, Difference{Key: key, Change: Removed, Place: fileAndLine(accepted.Positions[key]), Old: old})
+		d := Difference{Key: key, Change: Removed, Place: fileAndLine(accepted.Positions[key]), Old: old}
+		mayBeInAbsentFile := file.LacksSettings && mayBeFromEnvFile(key)
+		switch {
+		case mayBeInAbsentFile && accepted.Values[key] == container.Placeholder, file.IsDefault(key, old):
+			continue
+		case mayBeInAbsentFile:
+			d.Change = Changed
+			d.New = container.Placeholder
+			d.hint = "an optional env_file is missing here; if it does not set this key, only delete the line"
+		}
+		differences = append(differences, d)
 	}
 	indent := indentOf(accepted)
 	for i := range differences {
@@ -120,12 +139,41 @@ func compare(n *topology.Node, record []Entry) (differences Differences, unchang
 	return differences, unchanged
 }
 
-// successorOf returns the value that accepts a change from an old one. It has the values of .env only if that had them.
-func (e *Entry) successorOf(old string) string {
-	if e.Proposed != Any && strings.Contains(old, container.PlaceholderStart) {
-		return e.Proposed
+// acceptedValues returns the values of an "accepted" in the form of a record, however they are spelled.
+func acceptedValues(accepted *topology.Accepted) map[string]string {
+	values := map[string]string{}
+	for key, value := range accepted.Values {
+		values[key] = value
+		recorded := recordedValue(key, value)
+		isComparedByDigest := isDigest(value) || isDigest(recorded)
+		isVerbatim := value == Any || isComparedByDigest || serverconfig.IsFieldKey(key)
+		if !isVerbatim {
+			values[key] = recorded
+		}
 	}
-	return e.Value
+	return values
+}
+
+// mayBeFromEnvFile reports whether a key of a record is a config or a variable, or follows from one.
+func mayBeFromEnvFile(key string) bool {
+	key = memberOfKey.ReplaceAllString(key, "")
+	isVariable := strings.Contains(key, "environment.") || key == serverconfig.HeapKey || strings.HasPrefix(key, "plain-users")
+	return isVariable || strings.Contains(key, ".") && !serverconfig.IsFieldKey(key) || key == "listeners"
+}
+
+// changeFrom returns the difference from an accepted value. It offers ${...} for the variables if that value had it,
+// or may be from a .env that this machine lacks.
+func (e *Entry) changeFrom(old string, file *serverconfig.File) Difference {
+	d := Difference{Key: e.Key, Change: Changed, Place: e.Place, Old: old, New: e.Value}
+	switch hadVariables := strings.Contains(old, container.PlaceholderStart); {
+	case e.template == "":
+	case hadVariables && e.IsFromEnvFile:
+		d.New = e.template
+	case !e.IsFromEnvFile && file.LacksEnvFile:
+		d.New = e.template
+		d.hint = "there is no .env here; ${...} accepts whatever it gives"
+	}
+	return d
 }
 
 func fileAndLine(p topology.Position) string { return fmt.Sprintf("%s:%d", p.File, p.Line) }

@@ -3,8 +3,8 @@ package labconfig
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 	"github.com/brokerlab/brokerlab/netlab/topology"
@@ -19,16 +19,15 @@ const (
 // Entry is a recorded value of a config-file. It never holds a secret.
 type Entry struct {
 	Key, Value, Place string
+	// IsFromEnvFile is set if Value has a part of a Compose project's .env or of an env_file.
+	IsFromEnvFile bool
 
-	// Proposed is the value to write under "accepted". It leaves out what is from a Compose project's .env, which often
-	// differs between machines.
-	Proposed string
-
-	withoutDotEnv string // the value with its variables not replaced, or [Any]
+	template  string // the value with its variables not replaced, or "" if it has none
+	isDefault bool   // the broker is the same without the key
 }
 
 func (e *Entry) matches(accepted string) bool {
-	return accepted == Any || accepted == e.Value || accepted == e.withoutDotEnv
+	return accepted == Any || accepted == e.Value || e.template != "" && accepted == e.template
 }
 
 // FileOf returns the config-file of a node as it was read, or nil if the node has none.
@@ -37,38 +36,88 @@ func FileOf(n *topology.Node) *serverconfig.File {
 	return file
 }
 
-// leftOut matches the only keys that a record lacks: tuning that cannot keep a client out.
-var leftOut = regexp.MustCompile(`\A(num\.(io|network|replica\.alter\.log\.dirs)\.threads|num\.replica\.fetchers|` +
-	`num\.recovery\.threads\.per\.data\.dir|(background|log\.cleaner|group\.coordinator)\.threads|` +
-	`(socket\.send|(replica\.)?socket\.receive)\.buffer\.bytes|queued\.max\.requests|replica\.fetch\.max\.bytes|inter\.broker\.protocol\.version)\z`)
-
-// Record returns the entries that belong under "accepted" of a node, sorted by key. A key that is left out has one
-// only if it is there already. The result does not depend on the target or on overrides.
+// Record returns the entries that belong under "accepted" of a node, sorted by key. The result does not depend on the
+// target or on overrides.
 func Record(n *topology.Node) []Entry {
-	file := FileOf(n)
+	own := entriesOf(FileOf(n))
 	entries := waivers(n)
-	for key, s := range file.Settings {
-		if !leftOut.MatchString(key) || isUnderAccepted(n, key) {
-			entries[recordedKey(key)] = newEntry(recordedKey(key), s, func(value string) string { return recordedValue(key, value) })
-		}
-	}
-	for key, field := range file.Fields() {
-		entries[key] = newEntry(key, field.Setting, func(value string) string { return recordedField(field, value) })
+	maps.Copy(entries, own)
+	for _, member := range FileOf(n).Members() {
+		maps.Copy(entries, memberEntries(n, member, own))
 	}
 	return slices.SortedFunc(maps.Values(entries), func(a, b Entry) int { return cmp.Compare(a.Key, b.Key) })
 }
 
-// newEntry makes the entry of a setting. recorded gives a value the form in which it is stored.
-func newEntry(key string, s serverconfig.Setting, recorded func(value string) string) Entry {
-	e := Entry{Key: key, Value: recorded(cmp.Or(s.InContainer, s.Value)), Place: s.Where, withoutDotEnv: Any}
-	if s.Template != "" {
-		e.withoutDotEnv = recorded(s.Template)
+func entriesOf(file *serverconfig.File) map[string]Entry {
+	entries := map[string]Entry{}
+	for key := range file.Settings {
+		e := settingEntry(file, key)
+		e.isDefault = file.IsDefault(key, e.Value)
+		entries[e.Key] = e
 	}
-	e.Proposed = e.Value
-	if s.FromDotEnv && e.Value != present {
-		e.Proposed = e.withoutDotEnv
+	for key, field := range file.Fields() {
+		e := Entry{Key: key, Value: field.Value, Place: field.Where, IsFromEnvFile: field.FromDotEnv, template: field.Template}
+		if field.Written != nil {
+			e.Value = recordedField(field)
+		} else if len(e.Value) > maxRecordedBytes {
+			e.Value = digest(e.Value)
+		}
+		entries[key] = e
 	}
+	return entries
+}
+
+// settingEntry makes the entry of a config. An environment file may be private, so only Kafka's own configs show its values.
+func settingEntry(file *serverconfig.File, key string) Entry {
+	s := file.Settings[key]
+	if written := file.BeforeInterpolation(key); usesSecretVariable(written) {
+		return Entry{Key: recordedKey(key), Value: recordedValue(key, masked(written)), Place: s.Where}
+	}
+	e := Entry{Key: recordedKey(key), Value: recordedValue(key, cmp.Or(s.InContainer, s.Value)), Place: s.Where}
+	e.template = recordedValue(key, s.Template)
+	if s.FromDotEnv && !isKnownKey(key) {
+		e.Value = e.template
+	}
+	e.IsFromEnvFile = s.FromDotEnv && e.Value != e.template
 	return e
+}
+
+// memberPrefix begins the keys of another node of the cluster, before its service's name.
+const memberPrefix = serverconfig.ServicesKey + "."
+
+// memberEntries returns where another node of a cluster differs from the entries of the first. One entry lists the keys
+// that it lacks. A key that is under "accepted" keeps its entry, so that a change to the first node's value shows as one.
+// Names that repeat those of the services are the same.
+func memberEntries(n *topology.Node, member *serverconfig.File, first map[string]Entry) map[string]Entry {
+	prefix := memberPrefix + member.Service + "."
+	all := entriesOf(member)
+	entries := map[string]Entry{}
+	for key, e := range all {
+		e.Key = prefix + strings.TrimPrefix(key, "service.")
+		other, isShared := first[key]
+		isName := key == "service.hostname" || key == "service.container_name"
+		if isName && other.Value == FileOf(n).Service {
+			other.Value = member.Service
+		}
+		isSame := isShared && other.Value == e.Value || !isShared && e.isDefault
+		e.isDefault = false
+		if !isSame || isUnderAccepted(n, e.Key) {
+			entries[e.Key] = e
+		}
+	}
+	var lacked []string
+	for key, e := range first {
+		_, has := all[key]
+		isOfCluster := key == serverconfig.BrokersKey || key == serverconfig.ServicesKey || strings.HasPrefix(key, "compose.")
+		if !has && !isOfCluster && !member.IsDefault(key, e.Value) {
+			lacked = append(lacked, key)
+		}
+	}
+	if slices.Sort(lacked); len(lacked) > 0 {
+		place := cmp.Or(all["service.image"].Place, member.Name)
+		entries[prefix+"without"] = Entry{Key: prefix + "without", Value: strings.Join(lacked, ","), Place: place}
+	}
+	return entries
 }
 
 // noClients is the value of a waiver.
@@ -90,7 +139,7 @@ func waivers(n *topology.Node) map[string]Entry {
 	for _, l := range n.Listeners {
 		if key := waiverKey(l.Name); IsWaived(n, l.Name) {
 			place := fileAndLine(sourceOf(n).Accepted.Positions[key])
-			entries[key] = Entry{Key: key, Value: noClients, Proposed: noClients, Place: place, withoutDotEnv: Any}
+			entries[key] = Entry{Key: key, Value: noClients, Place: place}
 		}
 	}
 	return entries

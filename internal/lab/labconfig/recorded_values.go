@@ -40,9 +40,7 @@ func recordedKey(key string) string {
 func recordedValue(key, value string) string {
 	value = javaprops.Trim(value)
 	subject := keyclass.Of(key)
-	_, name, _ := kafkaconfig.SplitListener(key)
-	_, isKafkas := kafkaconfig.Resolve(key)
-	isKnown := isKafkas || subject != keyclass.Unknown && serverconfig.IsBrokerKey(name)
+	isKnown := isKnownKey(key)
 	namesClasses := subject == keyclass.Plugins || subject == keyclass.AccessPlugins
 	isFreeText := !isKnown || subject.Class() == keyclass.External && !namesClasses
 	judged := key
@@ -55,13 +53,22 @@ func recordedValue(key, value string) string {
 	case isFreeText && isSwitch(value): // whatever its name, as with accessTokenIsJwt
 	case isSecret(key), isSecret(serverconfig.MeantKey(key)), secretName.MatchString(key), mayHoldSecret(judged, value):
 		return present
+	case isFreeText && !isHarmlessText(key, value) && namesSecret(key):
+		return present
 	case isFreeText && !isHarmlessText(key, value):
-		return digest(canonical(key, value))
+		return digest(masked(canonical(key, value)))
 	}
 	if value = canonical(key, value); len(value) > maxRecordedBytes {
 		return digest(value)
 	}
 	return value
+}
+
+// isKnownKey reports whether a key is a config of Kafka, also of an older release.
+func isKnownKey(key string) bool {
+	_, name, _ := kafkaconfig.SplitListener(key)
+	_, isKafkas := kafkaconfig.Resolve(key)
+	return isKafkas || keyclass.Of(key) != keyclass.Unknown && serverconfig.IsBrokerKey(name)
 }
 
 func isSecret(key string) bool {

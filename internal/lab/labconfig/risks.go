@@ -24,12 +24,19 @@ const (
 
 // These patterns classify the fields of a deployment, and the keys whose subject is too wide.
 var (
-	dataKey   = regexp.MustCompile(`retention|cleanup\.policy|unclean|delete\.topic|log\.flush|\.(volumes|tmpfs|storage)\b|\A(brokers|cluster\.id)\z`)
+	dataKey = regexp.MustCompile(`retention|cleanup\.policy|unclean|delete\.topic|log\.flush|\.(volumes|tmpfs|storage)\b|` +
+		`\A(brokers|services|release|cluster\.id|compose\.name|Kafka\.metadata\.name(space)?|service\.image|spec\.kafka\.(image|\w*[vV]ersion))\z`)
 	accessKey = regexp.MustCompile(`\A(plain-users|ldap\.|opa\.|spec\.kafka\.listeners\.|service\.(ports|network))|authoriz`)
 	boundKey  = regexp.MustCompile(`\b(max|min)\b|\Assl\.|\.ssl\.`)
 )
 
+// memberOfKey matches the start of the key of another node of the cluster.
+var memberOfKey = regexp.MustCompile(`\Aservices\.[^.]+\.`)
+
 func riskOf(key string) Risk {
+	if own := memberOfKey.ReplaceAllString(key, ""); own != key {
+		return cmp.Or(riskOf(own), riskOf("service."+own))
+	}
 	switch subject := keyclass.Of(key); {
 	case dataKey.MatchString(key):
 		return toData

@@ -19,10 +19,11 @@ type Untested struct {
 	// Accepted are the keys that are as "accepted" has them, and Differences the other recorded ones.
 	Accepted    []FileKey   `json:"accepted,omitempty"`
 	Differences Differences `json:"differences,omitempty"`
-	// UnreadBrokers are the brokers of the files that no node has as its config-service.
+	// UnreadBrokers are the brokers of the files that no node has as its config-service, and that no "accepted" covers.
 	UnreadBrokers []string `json:"unreadBrokers,omitempty"`
 
 	subjects           []string // for the note
+	uncompared         []string // why a record lacks a part of its deployment
 	uncheckedUnapplied unappliedLists
 	uncheckedReplaced  Replacements
 	mistaken           Replacements   // those of them that hide a fault of the file
@@ -74,6 +75,9 @@ func (u *Untested) addSubject(subject string) { u.subjects = appendNew(u.subject
 func (u *Untested) addRecord(n *topology.Node) {
 	if sourceOf(n).Accepted == nil {
 		return
+	}
+	if err := FileOf(n).FieldsErr; err != nil {
+		u.uncompared = appendNew(u.uncompared, []string{"a part of the deployment cannot be compared with accepted: " + err.Error()})
 	}
 	differences, unchanged := compare(n, Record(n))
 	for i := range differences {
@@ -136,9 +140,15 @@ func (u *Untested) addDeployment(n *topology.Node) {
 func (u *Untested) addUnreadBrokers(lab *topology.Lab, file *serverconfig.File) {
 	unread := slices.Clone(file.Services)
 	for i := range lab.Nodes {
-		if other := FileOf(&lab.Nodes[i]); other != nil && other.Name == file.Name {
-			unread = slices.DeleteFunc(unread, func(service string) bool { return service == other.Service })
+		other := FileOf(&lab.Nodes[i])
+		if other == nil || other.Name != file.Name {
+			continue
 		}
+		read := []string{other.Service}
+		if sourceOf(&lab.Nodes[i]).Accepted != nil {
+			read = other.ClusterServices()
+		}
+		unread = slices.DeleteFunc(unread, func(service string) bool { return slices.Contains(read, service) })
 	}
 	u.UnreadBrokers = appendNew(u.UnreadBrokers, unread)
 }
@@ -146,7 +156,7 @@ func (u *Untested) addUnreadBrokers(lab *topology.Lab, file *serverconfig.File) 
 // UncheckedLines describes the configs that could affect clients, and that are neither tested nor accepted.
 func (u *Untested) UncheckedLines() []string {
 	affecting, _ := u.uncheckedUnapplied.lines()
-	return slices.Concat(affecting, u.UncheckedReplacements(), u.Differences.Lines())
+	return slices.Concat(affecting, u.UncheckedReplacements(), u.uncompared, u.Differences.Lines())
 }
 
 // UnappliedOverrides describes the configs that could affect clients and that the lab does not apply, except those of

@@ -56,8 +56,8 @@ schema of lab files. --list shows the examples. A file that exists with other co
 
 With --properties alone, write a scenario for brokerlab run that refers to your broker's configuration. It has made-up
 producers and consumers on each client listener, with the users and ACLs that they need. They connect, the broker restarts, and
-they must work again. The node's key accepted lists the values of your file, so that a run stops a change of
-them. Edit the counts, and run it whenever the configuration changes. See docs/own-config.md.
+they must work again. The node's key accepted lists the whole deployment without its secrets, so that a run stops a change of
+it. Edit the counts, and run it whenever the configuration changes. See docs/own-config.md.
 
 With --acls, write a lab file from a cluster's ACLs and the settings of one of its brokers. The ACLs come from files or
 directories (the output of kafka-acls.sh --list, or another format that acls import reads) or from the cluster itself. The

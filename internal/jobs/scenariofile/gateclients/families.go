@@ -57,7 +57,7 @@ func (s *Set) asksForIPv6(l serverconfig.Listener) bool {
 	fields := s.file.Fields()
 	fieldHas := func(name, text string) bool {
 		field := fields["spec.kafka.listeners."+strimziName+".configuration."+name]
-		return field != nil && strings.Contains(field.Value, text)
+		return field != nil && strings.Contains(fmt.Sprint(field.Written), text)
 	}
 	return fieldHas("ipFamilies", "IPv6") || fieldHas("ipFamilyPolicy", "DualStack")
 }

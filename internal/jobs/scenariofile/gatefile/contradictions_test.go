@@ -89,17 +89,17 @@ func TestAGateComparesVolumesMemoryStoresAndUsers(t *testing.T) {
 		"      KAFKA_CFG_SASL_ENABLED_MECHANISMS: PLAIN\n      KAFKA_CLIENT_USERS: ann,bob\n      KAFKA_CLIENT_PASSWORDS: ${A},${B}\n"
 	for _, c := range []struct{ config, old, replacement, want string }{
 		{deployed, "./data:/var/lib/kafka/data", "./data:/data", "service.volumes changed ./data:/var/lib/kafka/data>./data:/data"},
-		{deployed, "mem_limit: 1g", "mem_limit: 600m", "service.memory changed 1g>600m"},
-		{stored, "persistent-claim", "ephemeral", "spec.kafka.storage.type changed persistent-claim>ephemeral"},
+		{deployed, "mem_limit: 1g", "mem_limit: 600m", "service.mem_limit changed 1g>600m"},
+		{stored, "persistent-claim", "ephemeral", "spec.kafka.storage changed {size: 1Gi, type: persistent-claim}>{size: 1Gi, type: ephemeral}"},
 		{healthy, "broker.jks", "brokr.jks", "ssl.keystore.location changed /nowhere/broker.jks>/nowhere/brokr.jks"},
 		{changed(healthy, "user_app", `user_old="MARKER" user_app`), `user_old="MARKER" `, "", "plain-users.clients changed app,old>app"},
-		{stored + controllers, "ephemeral", "jbod", "KafkaNodePool.c.storage.type changed ephemeral>jbod"},
+		{stored + controllers, "ephemeral", "jbod", "KafkaNodePool.c.storage changed {type: ephemeral}>{type: jbod}"},
 		{changed(healthy, "user_app", "user_old=${...} user_app"), "user_old=${...} ", "", "plain-users.clients changed app,old>app"},
-		{bitnami, "ann,bob", "ann,cy", "plain-users changed ann,bob>ann,cy"},
+		{bitnami, "ann,bob", "ann,cy", "plain-users changed ann,bob>ann,cy\nservice.environment.KAFKA_CLIENT_USERS changed ann,bob>ann,cy"},
 	} {
 		g := newGate(t, c.config)
 		g.write("config", changed(c.config, c.old, c.replacement))
-		g.expectDifferences(c.want)
+		g.expectDifferences(strings.Split(c.want, "\n")...)
 	}
 }
 

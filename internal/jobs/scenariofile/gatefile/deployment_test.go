@@ -261,19 +261,24 @@ func TestAPoolsTemplateThatReplacesTheAnnotationsOfServicesIsADifference(t *test
 	without := newGate(t, resource+pool)
 	for _, template := range []string{"{}", "{pod: {}}", "{perPodService: {}}", "{perPodService: {metadata: {labels: {a: b}}}}"} {
 		withAnnotations.write("config", resource+shared+pool+"  template: "+template+"\n")
-		withAnnotations.expectDifferences("KafkaNodePool.p.template.perPodService added >{}")
+		withAnnotations.expectDifferences("KafkaNodePool.p.template added >{}")
 		without.write("config", resource+pool+"  template: "+template+"\n")
 		without.expectNothingUnchecked()
 	}
 }
 
-func TestAnEndlessFieldIsComparedWithTheWholeFile(t *testing.T) {
+func TestADeploymentThatCannotBeReadWholeStaysUnchecked(t *testing.T) {
 	t.Parallel()
-	config := withListener("name: apps, type: internal, x: &a {l: *a, r: *a, password: MARKER}")
-	g := newGate(t, config)
-	g.expectNoMarker(g.tryPlan())
-	g.write("config", strings.Replace(config, "type: internal", "type: nodeport", 1))
-	if differences := g.plan().Untested.Differences; len(differences) != 1 {
-		t.Errorf("differences = %v, want one", differences)
+	const pool = "---\napiVersion: kafka.strimzi.io/v1\nkind: KafkaNodePool\nmetadata: {name: p, labels: {strimzi.io/cluster: shop}}\nspec:\n"
+	for _, config := range []string{
+		withListener("name: apps, type: internal, x: &a {l: *a, r: *a, password: MARKER}"),
+		resource + "    storage: {size: 1Gi, size: 2Gi}\n",
+		resource + pool + "  {replicas: 1, replicas: 3}\n",
+	} {
+		g := newGate(t, config)
+		g.expectNoMarker(g.tryPlan())
+		if p := g.plan(); len(p.Unchecked) != 1 || len(p.Untested.Differences) > 0 {
+			t.Errorf("unchecked = %q, want one line that no paste clears, for:\n%s", p.Unchecked, config)
+		}
 	}
 }

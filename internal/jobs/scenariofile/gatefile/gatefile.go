@@ -49,7 +49,7 @@ type draft struct {
 
 // New writes the scenario. It returns an error if no target could run it.
 func New(source Source) (*Gate, error) {
-	config, err := serverconfig.LoadService(source.Properties, source.Service, source.Overrides)
+	config, err := source.loadBroker()
 	if err != nil {
 		return nil, err
 	}
@@ -89,8 +89,8 @@ func New(source Source) (*Gate, error) {
 func (d *draft) notes(config *serverconfig.Config, file *serverconfig.File) []string {
 	var notes []string
 	if keys := d.keysFromDotEnv(); len(keys) > 0 {
-		notes = append(notes, "these keys use .env, so accepted has ${...} for their variables, "+
-			"and a change of .env passes: "+strings.Join(keys, ", ")+". To compare one whole, write its value there")
+		notes = append(notes, "accepted has values from .env or an env_file: "+strings.Join(keys, ", ")+
+			". If that file is private, write ${...} in place of each part that it gives")
 	}
 	for _, e := range d.record {
 		_, isOverridden := d.config.Map()[e.Key]
@@ -99,7 +99,7 @@ func (d *draft) notes(config *serverconfig.Config, file *serverconfig.File) []st
 		}
 	}
 	if _, hasCount := file.Fields()[serverconfig.BrokersKey]; file.IsStrimzi() && !hasCount {
-		notes = append(notes, "the number of brokers is not recorded: the file has no replicas or KafkaNodePool that could be read")
+		notes = append(notes, "the number of brokers is not recorded: no replicas or KafkaNodePool was found in the file or beside it")
 	}
 	for _, c := range d.config {
 		if c.Value != "" && c.Shown() != c {
@@ -123,7 +123,7 @@ func (s *Source) reference() (string, error) {
 func (d *draft) keysFromDotEnv() []string {
 	var keys []string
 	for _, e := range d.record {
-		if e.Proposed != e.Value {
+		if e.IsFromEnvFile {
 			keys = append(keys, e.Key)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gatefile"
@@ -37,8 +38,9 @@ func TestAGateAvoidsLoggingInAsASuperUser(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !slices.ContainsFunc(lab.ACLs, func(a topology.ACL) bool { return a.Principal == c.want }) {
-			t.Errorf("%s: the gate has no ACL for %s:\n%s", name, c.want, g.Text)
+		hasACL := slices.ContainsFunc(lab.ACLs, func(a topology.ACL) bool { return a.Principal == c.want })
+		if needsACL := !strings.Contains(c.superUsers, c.want); hasACL != needsACL {
+			t.Errorf("%s: the gate has an ACL for %s = %t, want %t:\n%s", name, c.want, hasACL, needsACL, g.Text)
 		}
 	}
 }

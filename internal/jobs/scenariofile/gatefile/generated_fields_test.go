@@ -39,7 +39,7 @@ func deploymentFields() map[string][]drawnField {
 		field("bootstrap", "loadBalancerIP", "10.0.0.1", "10.0.0.2"),
 		field("bootstrap", "annotations", "{"+internal+`: "true"}`, "{"+internal+`: "false"}`),
 		field("broker", "advertisedPort", "9094", "443"),
-		field("broker", "annotations", "{example.com/header: Bearer MARKER1}", "{example.com/header: Bearer MARKER2}"),
+		field("broker", "annotations", "{example.com/header: Bearer MARKER}", "{example.com/header: Basic MARKER}"),
 		field("authentication", "clientSecret", "{secretName: MARKER1, key: k}", "{secretName: MARKER1, key: MARKER2}"),
 		field("authorization", "supportsAdminApi", "true", "false"),
 		field("authorization", "url", `"https://opa.invalid/?k=MARKER1"`, `"https://opa.invalid/?k=MARKER2"`),
@@ -52,7 +52,7 @@ func deploymentFields() map[string][]drawnField {
 		harmless("perPodService", "labels", "{a: b}", "{a: c}"),
 	}
 	compose := []drawnField{
-		field("service", "volumes", `["./data:/var/lib/kafka/data", "./password:/run/pin"]`, `["./data:/data", "./password:/run/pin"]`),
+		field("service", "volumes", `["./data:/tmp/kafka-logs", "./password:/run/pin"]`, `["./data:/data", "./password:/run/pin"]`),
 		field("service", "mem_limit", "8g", "9g"),
 		field("service", "ports", `["127.0.0.1:9094:9094"]`, `["9094:9094"]`),
 		field("service", "hostname", "kafka1", "token.invalid"),
@@ -67,7 +67,7 @@ func deploymentFields() map[string][]drawnField {
 
 // inventField returns a field that Strimzi does not have, with a secret at some depth.
 func inventField(r *rand.Rand, number int) drawnField {
-	form := pick(r, "%s", "Bearer %s", "[a, %s]", "{x: {y: %s}}", "[{x: 1}, {labels: %s}]", "{name: %s}", "{type: %s}")
+	form := pick(r, "%s", "%s Bearer MARKER", "[a, %s]", "{x: {y: %s}}", "[{x: 1}, {labels: %s}]", "{name: %s}", "{type: %s}")
 	return drawnField{
 		section: pick(r, "listener", "configuration", "bootstrap", "broker", "authentication", "authorization", "perPodService"),
 		name:    fmt.Sprint(pick(r, "future", "example.com/option", "with space "), number),

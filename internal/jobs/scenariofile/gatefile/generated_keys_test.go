@@ -20,11 +20,11 @@ func everyKey() []choice {
 		{"ssl.client.auht", "none", "required"},
 		{"ssl.keystore.locaton", "/a", "/b"},
 		{"zookeeper.ssl.truststore.location", "/a", "/b"},
-		{"zookeeper.auth", "digest:kafka:MARKER1", "digest:kafka:MARKER2"},
-		{"controller.api.auth", "MARKER1", "MARKER2"},
+		{"zookeeper.auth", "digest:kafka:MARKER", "digest:kafka:MARKER"},
+		{"controller.api.auth", "MARKER", "MARKER"},
 		{"example.mode", "MARKER1", "MARKER2"},
 		{"example.limit", "1", "2"},
-		{"listener.name.clients.example.header", "Bearer MARKER1", "Bearer MARKER2"},
+		{"listener.name.clients.example.header", "Bearer MARKER", "Basic MARKER"},
 		{"ssl.keystore.pasword", "MARKER", "MARKER"},
 		{"example.api.token", "MARKER", "MARKER"},
 	}
@@ -63,7 +63,8 @@ func (g *gate) differences(config string) labconfig.Differences {
 	return differences
 }
 
-// checkKey adds a key, changes it and removes it. Each step is a difference, unless the key is on the short list.
+// checkKey adds a key, changes it and removes it. Each step is a difference, unless it only changes a secret, or adds
+// or removes a default.
 func checkKey(t *testing.T, c choice, inCompose bool) {
 	t.Helper()
 	file := func(edit string) string {
@@ -73,20 +74,20 @@ func checkKey(t *testing.T, c choice, inCompose bool) {
 		return edited(healthy, edit)
 	}
 	g := newGate(t, file(""))
-	isHarmless := slices.ContainsFunc(unrecorded, func(other choice) bool { return other.key == c.key })
 	isNew := edited(healthy, c.key) == healthy
 	for i, edit := range []string{c.key + "=" + c.first, c.key + "=" + c.second, c.key} {
 		differences := g.differences(file(edit))
 		isSameAsBefore := i == 1 && c.first == c.second
 		isStopped := slices.ContainsFunc(differences, func(d labconfig.Difference) bool { return d.Key == c.key })
-		if (isNew || i > 0) && isStopped == (isHarmless || isSameAsBefore) {
+		mayPass := i == 0 && (!isNew || isKafkasDefault(c.key, c.first)) || i == 2 && isKafkasDefault(c.key, c.second)
+		if !mayPass && isStopped == isSameAsBefore {
 			t.Errorf("differences after %s = %v, in Compose: %t", edit, differences, inCompose)
 		}
 		g.accept(differences.Edits())
 	}
 }
 
-func TestOnlyADrawnKeyOfTheShortListChangesUnseen(t *testing.T) {
+func TestNoDrawnKeyChangesUnseen(t *testing.T) {
 	keys := everyKey()
 	forEachSeed(t, 60, 0, func(t *testing.T, seed uint64, _ bool) {
 		t.Helper()
@@ -94,7 +95,7 @@ func TestOnlyADrawnKeyOfTheShortListChangesUnseen(t *testing.T) {
 	})
 }
 
-func TestLongOnlyTheKeysOfTheShortListChangeUnseen(t *testing.T) {
+func TestLongNoKeyChangesUnseen(t *testing.T) {
 	testenv.Long(t, "it tries every key")
 	for _, c := range everyKey() {
 		checkKey(t, c, false)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/internal/dev/testenv"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
 )
 
 // The generator knows from these tables which changes need a review. It does not ask the product.
@@ -43,6 +44,20 @@ var (
 		{"log.retention.bytes", "-1", "1000000000"},
 		{"offsets.retention.minutes", "10080", "10"},
 		{"log.cleanup.policy", "delete", "delete"},
+		{"num.io.threads", "8", "16"},
+		{"num.network.threads", "3", "6"},
+		{"num.replica.fetchers", "2", "4"},
+		{"num.recovery.threads.per.data.dir", "1", "4"},
+		{"background.threads", "10", "20"},
+		{"log.cleaner.threads", "1", "2"},
+		{"group.coordinator.threads", "4", "2"},
+		{"num.replica.alter.log.dirs.threads", "1", "2"},
+		{"socket.send.buffer.bytes", "1048576", "4096"},
+		{"socket.receive.buffer.bytes", "1048576", "4096"},
+		{"replica.socket.receive.buffer.bytes", "1048576", "4096"},
+		{"queued.max.requests", "500", "16"},
+		{"replica.fetch.max.bytes", "1048576", "2097152"},
+		{"inter.broker.protocol.version", "3.8", "3.9"},
 	}
 	recordedOutsideStrimzi = []choice{
 		{"advertised.listeners", "INTERNAL://k.invalid:9092,CLIENTS://k.invalid:9094", "INTERNAL://k.invalid:9092,CLIENTS://localhost:9094"},
@@ -59,22 +74,6 @@ var (
 		{"sasl.kerberos.service.name", "kafka", "kafka"},
 		{"log.dirs", "/nowhere/a", "/nowhere/b"},
 		{"metadata.log.dir", "/nowhere/c", "/nowhere/d"},
-	}
-	unrecorded = []choice{
-		{"num.io.threads", "8", "16"},
-		{"num.network.threads", "3", "6"},
-		{"num.replica.fetchers", "2", "4"},
-		{"num.recovery.threads.per.data.dir", "1", "4"},
-		{"background.threads", "10", "20"},
-		{"log.cleaner.threads", "1", "2"},
-		{"group.coordinator.threads", "4", "2"},
-		{"num.replica.alter.log.dirs.threads", "1", "2"},
-		{"socket.send.buffer.bytes", "1048576", "4096"},
-		{"socket.receive.buffer.bytes", "1048576", "4096"},
-		{"replica.socket.receive.buffer.bytes", "1048576", "4096"},
-		{"queued.max.requests", "500", "16"},
-		{"replica.fetch.max.bytes", "1048576", "2097152"},
-		{"inter.broker.protocol.version", "3.8", "3.9"},
 	}
 )
 
@@ -139,7 +138,7 @@ func drawConfig(r *rand.Rand, format string) drawnConfig {
 	if format == "strimzi" {
 		c.properties = offsetsKey + "=1\n"
 	}
-	for _, option := range slices.Concat(c.recorded(), unrecorded) {
+	for _, option := range c.recorded() {
 		if r.IntN(2) == 0 {
 			c.properties = edited(c.properties, option.key+"="+option.first)
 		}
@@ -148,7 +147,13 @@ func drawConfig(r *rand.Rand, format string) drawnConfig {
 	return c
 }
 
-// withOtherValue adds, changes or removes one of the keys.
+// isKafkasDefault reports whether Kafka has a value if its key is not set.
+func isKafkasDefault(key, value string) bool {
+	config, _ := kafkaconfig.Lookup(key)
+	return config.Default != nil && *config.Default == value
+}
+
+// withOtherValue adds, changes or removes one of the keys, but neither adds nor removes a default.
 func withOtherValue(r *rand.Rand, c drawnConfig, options []choice) drawnConfig {
 	option := pick(r, options...)
 	edit := option.key + "=" + option.second
@@ -156,6 +161,11 @@ func withOtherValue(r *rand.Rand, c drawnConfig, options []choice) drawnConfig {
 	mayBeRemoved := edited(healthy, option.key) == healthy
 	if isSet && mayBeRemoved && (option.first == option.second || r.IntN(3) == 0) {
 		edit = option.key
+	}
+	removesDefault := edit == option.key && isKafkasDefault(option.key, option.first)
+	addsDefault := !isSet && isKafkasDefault(option.key, option.second)
+	if removesDefault || addsDefault {
+		return withOtherValue(r, c, options)
 	}
 	c.properties = edited(c.properties, edit)
 	return c
@@ -187,7 +197,8 @@ func withHarmlessChange(r *rand.Rand, c drawnConfig) drawnConfig {
 	case 2:
 		c.properties = strings.NewReplacer(",C", " , C", ",10.", ", 10.", ",DEFAULT", ", DEFAULT", ",controller", ", controller").Replace(c.properties)
 	default:
-		return withOtherValue(r, c, unrecorded)
+		// Kafka's default, of a key that no other draw sets
+		c.properties = edited(c.properties, pick(r, "log.index.interval.bytes=4096", "queued.max.request.bytes=-1", "auto.leader.rebalance.enable=true"))
 	}
 	return c
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gatefile"
+	"github.com/brokerlab/brokerlab/internal/lab/labconfig"
 )
 
 func (g *gate) expectDifferences(want ...string) {
@@ -22,6 +23,15 @@ func (g *gate) expectDifferences(want ...string) {
 	if !slices.Equal(got, want) {
 		g.t.Errorf("differences = %q, want %q", got, want)
 	}
+}
+
+func keysOf(differences labconfig.Differences) string {
+	var keys []string
+	for i := range differences {
+		keys = append(keys, differences[i].Key)
+	}
+	slices.Sort(keys)
+	return strings.Join(keys, " ")
 }
 
 func TestTheRecordHasTheFilesOwnValuesByTheirKind(t *testing.T) {
@@ -43,12 +53,14 @@ ssl.keystore.location=/nowhere
 	const want = `    accepted:
       compression.type: lz4
       confluent.license: present
+      inter.broker.protocol.version: 3.5
       ldap.java.naming.security.credentials: present
       ldap.refresh.interval.ms: 60000
       log.dirs: /nowhere
       max.connections: 100
       message.max.bytes: 2000000
       sasl.kerberos.service.name: "sha256:cbbf241eebedba6f"
+      socket.send.buffer.bytes: 102400
       ssl.keystore.location: /nowhere
       ssl.keystore.type: JKS
       zookeeper.connect: "z:2181"
@@ -67,12 +79,12 @@ func TestValuesThatOnlyResembleSecretsOrHaveNoSingleSizeAreCompared(t *testing.T
 	withAddresses := strings.NewReplacer("bootstrap: {}", "bootstrap: {nodePort: 32100}",
 		"broker: 0", "broker: 0, advertisedHost: k.invalid").Replace(resource)
 	const apps = "spec.kafka.listeners.apps."
-	for _, c := range []struct{ config, old, replacement, key string }{
+	for _, c := range []struct{ config, old, replacement, keys string }{
 		{healthy + "super.users=User:user_id=42", "=42", "=43", "super.users"},
 		{strings.ReplaceAll(healthy, "INTERNAL", "PASSWORD"), "kafka1.invalid:9094", "localhost:9094", "advertised.listeners"},
 		{strings.ReplaceAll(healthy, "kafka1.invalid", "token.enduser.info"), "info:9094", "info:9049", "advertised.listeners"},
-		{"services:\n" + service("kafka1", healthy+"heap.opts=-XX:MaxRAMPercentage=70"), "=70", "=1", "heap"},
-		{resource + "---" + pool + "    jvmOptions: {-Xmx: 8g}\n", "8g", "16m", "KafkaNodePool..jvmOptions.-Xmx"},
+		{"services:\n" + service("kafka1", healthy+"heap.opts=-XX:MaxRAMPercentage=70"), "=70", "=1", "heap service.environment.KAFKA_HEAP_OPTS"},
+		{resource + "---" + pool + "    jvmOptions: {-Xmx: 8g}\n", "8g", "16m", "KafkaNodePool..jvmOptions"},
 		{strings.Replace(resource, "simple", "opa, allowOnError: false", 1), "Error: false", "Error: true", "spec.kafka.authorization.allowOnError"},
 		{withOAuth, "Reauthentication: 3600", "Reauthentication: 3", apps + "authentication.maxSecondsWithoutReauthentication"},
 		{withOAuth, "IsJwt: true", "IsJwt: false", apps + "authentication.accessTokenIsJwt"},
@@ -80,13 +92,13 @@ func TestValuesThatOnlyResembleSecretsOrHaveNoSingleSizeAreCompared(t *testing.T
 		{withOAuth, "jwksEndpointUri: MARKER, ", "", apps + "authentication.jwksEndpointUri"},
 		{withAddresses, "advertisedHost: k.invalid", "advertisedHost: localhost", apps + "configuration.brokers.0.advertisedHost"},
 		{withAddresses, "nodePort: 32100", "nodePort: 32101", apps + "configuration.bootstrap.nodePort"},
-		{"services:\n" + service("kafka1", healthy) + service("kafka2", healthy, "user: x"), "user: x", "profiles: [spare]", "brokers"},
+		{"services:\n" + service("kafka1", healthy) + service("kafka2", healthy, "user: x"), "user: x", "profiles: [spare]", "brokers services.kafka2.profiles services.kafka2.user"},
 	} {
 		g := newGate(t, c.config)
 		g.expectNothingUnchecked()
 		g.write("config", strings.Replace(c.config, c.old, c.replacement, 1))
-		if got := g.plan().Untested.Differences; len(got) != 1 || got[0].Key != c.key {
-			t.Errorf("differences after %s = %v, want one of %s", c.replacement, got, c.key)
+		if got := keysOf(g.plan().Untested.Differences); got != c.keys {
+			t.Errorf("differences after %s = %s, want %s", c.replacement, got, c.keys)
 		}
 	}
 }
@@ -109,43 +121,6 @@ func TestAnyAcceptsEveryValueButNotARemoval(t *testing.T) {
 	g.expectNothingUnchecked()
 	g.write("config", healthy)
 	g.expectDifferences("max.connections removed any>")
-}
-
-func TestTheTextAroundAVariableOfDotEnvIsCompared(t *testing.T) {
-	t.Parallel()
-	g := &gate{t: t, dir: t.TempDir()}
-	g.write(".env", "HOST=MARKER\nPORT=9094\nHEAP=1g\nBYTES=5000\nMORE=\n")
-	properties := edited(healthy, "advertised.listeners=INTERNAL://$HOST:9092,CLIENTS://k:${PORT:-9094}",
-		"heap.opts=-Xms${LOW:-1m} -Xmx${HEAP:-2g} -Ddb.pin=MARKER ${MORE}-Dpin=MARKER\nmessage.max.bytes=${BYTES}")
-	compose := "services:\n" + service("kafka1", properties, `ports: ["${PORT}:9094"]`)
-	g.init(compose)
-	if strings.Contains(g.record(), "MARKER") || len(g.Notes) != 1 {
-		t.Errorf("notes = %q, want one, and no value of .env in:\n%s", g.Notes, g.record())
-	}
-	for _, env := range []string{"", "HOST=MARKER2\nPORT=1\n"} {
-		g.write(".env", env)
-		g.expectNothingUnchecked()
-	}
-	g.write("config", strings.Replace(compose, "//k:", "//localhost:", 1))
-	g.expectDifferences("advertised.listeners changed " +
-		"INTERNAL://${...}:9092,CLIENTS://k:${...:-9094}>INTERNAL://${...}:9092,CLIENTS://localhost:${...:-9094}")
-	g.write("config", strings.Replace(compose, `"${PORT}:`, `"19094:`, 1))
-	g.expectDifferences("service.ports changed ${...}:9094>19094:9094")
-	g.write("config", strings.Replace(compose, `$HOST`, `${HOST:-localhost}`, 1))
-	g.expectDifferences("advertised.listeners changed " +
-		"INTERNAL://${...}:9092,CLIENTS://k:${...:-9094}>INTERNAL://${...:-localhost}:9092,CLIENTS://k:${...:-9094}")
-	g.write("config", strings.Replace(compose, `${HEAP:-2g}`, `${HEAP:-3g} -Dpassword=x`, 1))
-	g.expectDifferences("heap changed -Xms${...:-1m} -Xmx${...:-2g}>3g")
-	g.write("config", strings.Replace(compose, `${HEAP:-2g}`, `64m`, 1))
-	g.expectDifferences("heap changed -Xms${...:-1m} -Xmx${...:-2g}>64m")
-	g.write("config", strings.Replace(compose, `${HEAP:-2g}`, `${HEAP:-2g} -Xmx${OTHER:-16m}`, 1))
-	g.expectDifferences("heap changed -Xms${...:-1m} -Xmx${...:-2g}>16m")
-
-	g.write("config", compose)
-	g.replace(`"${...}:9094"`, `"1:9094"`)
-	g.expectNothingUnchecked()
-	g.write(".env", "PORT=2")
-	g.expectDifferences("service.ports changed 1:9094>2:9094")
 }
 
 func TestAGateThatCannotRunNamesItsDifferences(t *testing.T) {

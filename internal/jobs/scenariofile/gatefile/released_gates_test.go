@@ -9,12 +9,18 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gatefile"
 )
 
-// releasedGate copies a gate that lab init of 0.8.0 wrote, and returns it with the text of its config.
-func releasedGate(t *testing.T, format string) (g *gate, config string) {
+// The commits of releases, which name the directories of their gates. All are for the configs in the first.
+const (
+	release8  = "f4c1385b"
+	release10 = "7df1c8ca"
+)
+
+// releasedGate copies a gate that lab init of a release wrote, and returns it with the text of its config.
+func releasedGate(t *testing.T, release, format string) (g *gate, config string) {
 	t.Helper()
 	g = &gate{t: t, dir: t.TempDir()}
-	read := func(name string) []byte {
-		content, err := os.ReadFile(filepath.Join("testdata", "f4c1385b", format+"."+name))
+	read := func(release, name string) []byte {
+		content, err := os.ReadFile(filepath.Join("testdata", release, format+"."+name))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -22,8 +28,8 @@ func releasedGate(t *testing.T, format string) (g *gate, config string) {
 		return content
 	}
 	g.write(".env", "PORT=9094\nCODEC=lz4\n")
-	g.Gate = &gatefile.Gate{Text: read("gate.yaml")}
-	return g, string(read("config"))
+	g.Gate = &gatefile.Gate{Text: read(release, "gate.yaml")}
+	return g, string(read(release8, "config"))
 }
 
 // upgrade pastes what the first run of a released gate prints.
@@ -39,13 +45,25 @@ func (g *gate) upgrade(format string) {
 func TestAReleasedGatePassesAfterOnePasteWhateverItsVersion(t *testing.T) {
 	t.Parallel()
 	for format, version := range map[string]string{"properties": "", "compose": "1", "strimzi": "2"} {
-		g, _ := releasedGate(t, format)
+		g, _ := releasedGate(t, release8, format)
 		if version != "" {
 			g.replace("    accepted:\n", "    accepted-version: "+version+"\n    accepted:\n")
 		}
 		g.run(2)
 		g.upgrade(format)
 		g.run(0)
+	}
+}
+
+func TestAGateOfRelease10PassesAfterOnePasteAndThenComparesDotEnv(t *testing.T) {
+	t.Parallel()
+	for _, format := range []string{"properties", "strimzi", "compose"} {
+		g, _ := releasedGate(t, release10, format)
+		g.upgrade(format)
+		if format == "compose" {
+			g.write(".env", "PORT=9094\nCODEC=zstd\n")
+			g.expectDifferences("compression.type changed lz4>zstd")
+		}
 	}
 }
 
@@ -67,7 +85,7 @@ func TestAReleasedGateStillStopsItsChanges(t *testing.T) {
 		{"strimzi", "accessTokenIsJwt: true", "accessTokenIsJwt: false"},
 		{"strimzi", "replicas: 3", "replicas: 4"},
 	} {
-		g, config := releasedGate(t, c.format)
+		g, config := releasedGate(t, release8, c.format)
 		g.upgrade(c.format)
 		g.write("config", strings.Replace(config, c.old, c.replacement, 1))
 		if p, err := g.tryPlan(); err == nil && len(p.Unchecked) == 0 {

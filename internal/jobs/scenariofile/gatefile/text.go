@@ -48,6 +48,6 @@ func (d *draft) writeNode(line printer) {
 	}
 	line("    accepted:")
 	for _, e := range d.record {
-		line("      %s", labconfig.YAMLEntry(e.Key, e.Proposed))
+		line("      %s", labconfig.YAMLEntry(e.Key, e.Value))
 	}
 }

@@ -23,6 +23,8 @@ type Compose struct {
 	Warnings  []string  // say which other files were merged or left out
 	Overrides []string  // the absolute paths of the files that were merged over it
 	EnvFiles  []string  // and of the environment files that were read
+	HasDotEnv bool
+	Written   Written // the fields other than the services
 }
 
 // Service is a service of a Compose file, or a container of a Kubernetes pod.
@@ -36,6 +38,8 @@ type Service struct {
 	Mounts    Mounts
 	Supplied  []string // the container's paths of named volumes, configs and secrets, whose content is not read
 	Err       error    // why the environment is incomplete; it matters only if the service is used
+
+	AsWritten Written
 
 	Args          []string            // what it runs: its entrypoint and command as words, with variables replaced
 	Written       Variable            // the text of Args before it is split into words, and where a script in it begins
@@ -51,8 +55,8 @@ type Service struct {
 	CPUQuota, CPUPeriod Variable // the older form of CPUs
 	Replicas            Variable // the number of a Compose service's containers
 
-	// Network has the fields that a gate records of a Compose service, by their paths, such as ports, volumes or
-	// networks.backend.aliases. A list has commas between its items.
+	// Network has a Compose service's names, network_mode, ports and volumes with their variables replaced, by their
+	// paths, such as ports or networks.backend.aliases. A list has commas between its items.
 	Network map[string]Variable
 }
 
@@ -110,6 +114,8 @@ func ParseCompose(name, dir, text string, lookup Lookup, check func(string) erro
 		}
 	}
 	c.EnvFiles = p.envFiles
+	c.HasDotEnv = hasEnvFile && envErr == nil
+	c.Written = p.writtenProject(model)
 	return c, err
 }
 
@@ -203,10 +209,11 @@ func (p *project) service(s *Service, fields any) (problems error) {
 		case fmt.Sprint(file.Required) == "false":
 			s.AbsentEnvFile = fmt.Sprint(file.Path)
 		default:
-			problems = p.problem(s.Name, "env_file", fmt.Errorf("%w; copy it here too, or use the output of docker compose config", err))
+			problems = p.problem(s.Name, "env_file", fmt.Errorf("%w; copy it here too, give it required: false, or use the output of docker compose config", err))
 		}
 	}
 	maps.Copy(s.Variables, environment)
+	s.AsWritten = p.writtenService(s, fields, spec.Environment)
 	return problems
 }
 
@@ -258,9 +265,8 @@ func (p *project) envFile(s scope, into map[string]Variable, name string, raw bo
 	p.envFiles = append(p.envFiles, p.path(name))
 	text, err := p.read(name)
 	err = cmp.Or(err, s.parseEnv(into, p.shown(name), text, raw))
-	dotEnv := p.shown(".env")
 	for key, v := range into {
-		if v.File == dotEnv {
+		if v.File == p.shown(name) {
 			v.FromDotEnv = true
 			v.Template = Placeholder
 			into[key] = v

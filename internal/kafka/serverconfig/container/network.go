@@ -3,7 +3,6 @@ package container
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -23,19 +22,12 @@ func (p *project) addNetwork(s *Service, fields any) {
 	for _, field := range []string{"hostname", "container_name", "network_mode"} {
 		add(field, listText(service[field]))
 	}
-	add("ports", portsText(service["ports"]))
-	add("volumes", volumesText(service["volumes"]))
-	add("tmpfs", listText(service["tmpfs"]))
-	if s.Memory.Value != "" {
-		s.Network["memory"] = s.Memory
-	}
+	add("ports", listText(shortened(service["ports"], shortPort)))
+	add("volumes", listText(shortened(service["volumes"], sourceAndTarget)))
 	networks, _ := service["networks"].(map[string]any) // compose-go has converted a list
-	add("networks", strings.Join(slices.Sorted(maps.Keys(networks)), ","))
 	for name, network := range networks {
 		settings, _ := network.(map[string]any)
-		for field, value := range settings {
-			add("networks."+name+"."+field, listText(value))
-		}
+		add("networks."+name+".aliases", listText(settings["aliases"]))
 	}
 }
 
@@ -64,47 +56,18 @@ func listText(value any) string {
 	return strings.Join(texts, ",")
 }
 
-// portsText returns the sorted ports in the short syntax. compose-go has converted those without variables to the long
-// one.
-func portsText(value any) string {
-	ports, _ := value.([]any)
-	var texts []string
-	for _, port := range ports {
-		long, isLong := port.(map[string]any)
-		if !isLong {
-			texts = append(texts, fmt.Sprint(port))
-			continue
+// shortened returns the items of a list as text, without the fields that shorten does not cover.
+func shortened(value any, shorten func(long map[string]any) string) []any {
+	items, _ := asText(value).([]any)
+	for i, item := range items {
+		if long, isLong := item.(map[string]any); isLong {
+			items[i] = shorten(long)
 		}
-		parts := []string{listText(long["host_ip"]), listText(long["published"]), listText(long["target"])}
-		text := strings.Join(slices.Delete(parts, 0, countLeadingEmpty(parts)), ":")
-		if protocol := cmp.Or(listText(long["protocol"]), "tcp"); protocol != "tcp" {
-			text += "/" + protocol
-		}
-		if long["mode"] == "host" {
-			text += " (host mode)"
-		}
-		texts = append(texts, text)
 	}
-	slices.Sort(texts)
-	return strings.Join(texts, ",")
+	return items
 }
 
-// volumesText returns the sorted volumes in the short syntax.
-func volumesText(value any) string {
-	var texts []any
-	volumes, _ := value.([]any)
-	for _, volume := range volumes {
-		if long, isLong := volume.(map[string]any); isLong {
-			volume = cmp.Or(listText(long["source"]), listText(long["type"])) + ":" + listText(long["target"])
-			if long["read_only"] == true {
-				volume = fmt.Sprint(volume, ":ro")
-			}
-		}
-		texts = append(texts, volume)
-	}
-	return listText(texts)
-}
-
-func countLeadingEmpty(texts []string) int {
-	return max(slices.IndexFunc(texts, func(text string) bool { return text != "" }), 0)
+// sourceAndTarget has the type of a volume in place of a source that it lacks.
+func sourceAndTarget(long map[string]any) string {
+	return cmp.Or(take(long, "source"), take(long, "type")) + ":" + take(long, "target")
 }

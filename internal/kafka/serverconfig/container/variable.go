@@ -23,7 +23,7 @@ type Variable struct {
 	Unknown string // why the value is not known, or ""
 	Assumed string // a variable whose default was used, although it may be set where the container starts
 
-	FromDotEnv bool // the value, or a part of it, is from a Compose project's .env
+	FromDotEnv bool // the value, or a part of it, is from a Compose project's .env or from an env_file
 	// Template is Value with its variables not replaced, and without their names, as in ${...} or ${...:-default}. It
 	// is "" if there is no variable.
 	Template string

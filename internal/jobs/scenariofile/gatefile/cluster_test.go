@@ -1,0 +1,72 @@
+package gatefile_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/brokerlab/brokerlab/internal/jobs/scenariofile/gatefile"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+)
+
+// member returns a service of a cluster of three, with its own ID, addresses and certificate.
+func member(id int, edits ...string) string {
+	own := fmt.Sprintf("node.id=%d\nadvertised.listeners=INTERNAL://k%[1]d:9092,CLIENTS://k%[1]d.invalid:909%[1]d\n"+
+		"ssl.keystore.location=/k%[1]d.jks\ncontroller.quorum.voters=1@k1:9093,2@k2:9093,3@k3:9093", id)
+	name := fmt.Sprint("k", id)
+	return service(name, edited(edited(healthy, own), edits...),
+		"hostname: "+name, "container_name: "+name, fmt.Sprintf(`ports: ["909%d:9094"]`, id))
+}
+
+func TestBrokersThatDifferOnlyInIDsAndAddressesGetOneShortGate(t *testing.T) {
+	t.Parallel()
+	g := newGate(t, "services:\n"+member(1)+member(2)+member(3))
+	g.expectNothingUnchecked()
+	if lines := strings.Count(string(g.Text), "\n"); lines >= 80 || len(g.plan().Untested.UnreadBrokers) > 0 {
+		t.Errorf("the gate has %d lines, or leaves a broker out:\n%s", lines, g.Text)
+	}
+	for second, want := range map[string]string{
+		member(2, "node.id=1"):                                             "services.k2.node.id changed 2>1",
+		member(2, "log.retention.hours=1"):                                 "services.k2.log.retention.hours added >1",
+		member(2, "ssl.keystore.password"):                                 "services.k2.without added >ssl.keystore.password",
+		changed(member(2), "4.3.0", "3.9.1"):                               "services.k2.image added >apache/kafka:3.9.1",
+		changed(member(2), "hostname: k2", "hostname: k1"):                 "services.k2.hostname added >k1",
+		changed(member(2), "hostname: k2", "hostname: k2\n    user: root"): "services.k2.user added >root",
+	} {
+		g.write("config", "services:\n"+member(1)+second+member(3))
+		g.expectDifferences(want)
+	}
+	g.write("config", "services:\n"+member(1)+member(2, "auto.create.topics.enable=true")+member(3)+"  app: {image: shop}\n")
+	g.expectNothingUnchecked()
+}
+
+func TestBrokersThatDifferOtherwiseNeedAService(t *testing.T) {
+	t.Parallel()
+	for _, second := range []string{member(2, "max.connections=5"), member(2, "controller.quorum.voters=2@k9:9093")} {
+		g := &gate{t: t, dir: t.TempDir()}
+		_, err := gatefile.New(gatefile.Source{Properties: g.write("config", "services:\n"+member(1)+second), Name: "gate"})
+		if !errors.As(err, new(*serverconfig.SeveralBrokersError)) {
+			t.Errorf("New = %v, want the choice of a service for:\n%s", err, second)
+		}
+	}
+}
+
+func TestOnlyAKeyThatRepeatsKafkasDefaultComesAndGoesUnseen(t *testing.T) {
+	t.Parallel()
+	for edit, isDifference := range map[string]bool{
+		"auto.create.topics.enable=true":                   false,
+		"auto.create.topics.enable=false":                  true,
+		"listener.name.clients.max.connections=2147483647": true,
+		"log.cleaner.threads=0":                            true,
+		"socket.receive.buffer.bytes=0":                    true,
+		"socket.send.buffer.bytes=0":                       true,
+		"inter.broker.protocol.version=9.9":                true,
+	} {
+		for _, versions := range [][2]string{{composeOf("4.4.0"), composeOf("4.4.0", edit)}, {composeOf("4.4.0", edit), composeOf("4.4.0")}} {
+			if got := newGate(t, versions[0]).differences(versions[1]); len(got) > 0 != isDifference {
+				t.Errorf("differences for %s = %v, want some: %t", edit, got, isDifference)
+			}
+		}
+	}
+}

@@ -1,0 +1,139 @@
+package serverconfig
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
+)
+
+// Members returns the other brokers and the controllers of a Compose service's cluster. One whose configs cannot be read
+// has no Settings, so that all of its variables are among its fields.
+func (f *File) Members() []*File {
+	var files []*File
+	for _, s := range f.members {
+		member, err := fromService(f.Name, s, nil, Options{})
+		if err != nil {
+			member = &File{incomplete: err.Error()}
+		}
+		member.Name = f.Name
+		member.Service = s.Name
+		member.Container = s
+		member.written = s.AsWritten
+		member.dropEmptyEntries()
+		member.CutJoinedSecrets()
+		files = append(files, member)
+	}
+	return files
+}
+
+// ClusterServices returns the name of the broker that was read, and then those of [File.Members].
+func (f *File) ClusterServices() []string {
+	names := []string{f.Service}
+	for _, s := range f.members {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+// writtenVariables returns the variables of an environment file as the environment of a service.
+func writtenVariables(variables map[string]container.Variable) container.Written {
+	environment, places := map[string]any{}, map[string]string{}
+	for name, v := range variables {
+		environment[name] = cmp.Or(v.Template, v.Value)
+		places["environment."+name] = place(v)
+	}
+	return container.Written{Fields: map[string]any{"environment": environment}, Places: places}
+}
+
+// BeforeInterpolation returns the text of the variable that sets a config in a Compose file, or "".
+func (f *File) BeforeInterpolation(key string) string {
+	environment, _ := f.written.Fields["environment"].(map[string]any)
+	text, _ := environment[f.Settings[key].variable].(string)
+	return text
+}
+
+// composeFields returns the [File.Fields] of a Compose service or an environment file.
+func (f *File) composeFields() map[string]*Field {
+	all := map[string]*Field{}
+	add := func(path string, fields map[string]any, places map[string]string) {
+		if kept, _ := pruned(path, fields).(map[string]any); len(kept) > 0 {
+			addFields(all, path, path, kept, func(names []string) string { return places[strings.Join(names, ".")] })
+		}
+	}
+	add("service", f.written.Fields, f.written.Places)
+	add("compose", f.ownDefinitions(), f.definitions.Places)
+	for key, s := range f.Settings {
+		if key == anyImageKey(s.variable) || key == "cluster.id" { // any other variable does more than set its key
+			delete(all, "service.environment."+s.variable)
+		}
+	}
+	if f.Container == nil {
+		return all
+	}
+	image := f.Container.Image
+	if image.Template != "" {
+		release := cmp.Or(f.Release.Version, container.Placeholder)
+		all[ReleaseKey] = &Field{Setting: Setting{Value: release, Where: place(image), FromDotEnv: image.FromDotEnv, Template: container.Placeholder}}
+	}
+	if f.Project != nil { // a member has none
+		names := strings.Join(f.ClusterServices(), ",")
+		all[ServicesKey] = &Field{Setting: Setting{Value: names, Where: cmp.Or(f.written.Places["image"], f.Name)}}
+	}
+	return all
+}
+
+// ownDefinitions returns the top-level fields of a Compose file, without the definitions that the cluster does not use.
+func (f *File) ownDefinitions() map[string]any {
+	fields := maps.Clone(f.definitions.Fields)
+	for _, kind := range []string{"volumes", "networks", "configs", "secrets"} {
+		definitions, isMapping := fields[kind].(map[string]any)
+		if !isMapping {
+			continue
+		}
+		usedInCluster, usedElsewhere := map[string]bool{}, map[string]bool{}
+		for i := range f.Project {
+			s := &f.Project[i]
+			used := usedElsewhere
+			if s == f.Container || slices.Contains(f.members, s) {
+				used = usedInCluster
+			}
+			for _, name := range namesUsed(s, kind) {
+				used[name] = true
+			}
+		}
+		isVariable := func(name string) bool { return strings.Contains(name, "$") }
+		mayUseAny := slices.ContainsFunc(slices.Collect(maps.Keys(usedInCluster)), isVariable)
+		own := maps.Clone(definitions)
+		maps.DeleteFunc(own, func(name string, _ any) bool {
+			mayBeUsed := usedInCluster[name] || mayUseAny && !usedElsewhere[name]
+			return !mayBeUsed
+		})
+		fields[kind] = own
+	}
+	return fields
+}
+
+// namesUsed returns the names of the volumes, networks, configs or secrets of a service.
+func namesUsed(s *container.Service, kind string) (names []string) {
+	switch used := s.AsWritten.Fields[kind].(type) {
+	case map[string]any:
+		return slices.Collect(maps.Keys(used))
+	case []any:
+		for _, item := range used {
+			if long, isLong := item.(map[string]any); isLong {
+				item = long["source"]
+			}
+			short, _ := item.(string)
+			name, _, _ := strings.Cut(short, ":")
+			names = append(names, name)
+		}
+	case nil:
+		if kind == "networks" {
+			return []string{"default"}
+		}
+	}
+	return names
+}
