@@ -89,7 +89,7 @@ func TestThePoolsOfAKafkaResourceHaveTheCollectorThatTheirJVMsWouldRun(t *testin
 		withCPU("1000m"):               "Serial",
 		withCPU("1001m"):               "G1",
 		withCPU("'{{ .cpu }}'"):        unknownCollector,
-		withCPU("2") + withCPU("4"):    "G1",
+		withCPU("2") + withCPU("16"):   "G1",
 		withCPU("2") + withCPU("500m"): unknownCollector,
 	} {
 		text := kafkaResourceWith("") + pools
