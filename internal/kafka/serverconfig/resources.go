@@ -1,7 +1,6 @@
 package serverconfig
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -209,21 +208,14 @@ func (r *Resources) readHeap(options []jvmOption, heapOptions container.Variable
 	}
 }
 
-// heapTemplate matches a size of the heap, also as a variable's default, and a variable that may have one.
-var heapTemplate = regexp.MustCompile(`\A["']?(\$\{\.\.\.:?[-+])*(-Xm[sx]|-XX:MaxHeapSize=|\$\{\.\.\.\})`)
-
 // heapVariable returns the size of an option -Xmx as a variable. The other options of v may have variables of their
 // own.
 func heapVariable(v container.Variable, option, size string) container.Variable {
-	templates := strings.Fields(v.Template)
-	if v.Template == "" || slices.Contains(templates, option) {
+	if v.Template == "" || slices.Contains(strings.Fields(v.Template), option) {
 		v.Template = ""
 		v.FromDotEnv = false
-	} else { // the other options may have secrets
-		templates = slices.DeleteFunc(templates, func(text string) bool {
-			return !heapTemplate.MatchString(text) || strings.Contains(text, "-D")
-		})
-		v.Template = cmp.Or(strings.Join(templates, " "), container.Placeholder)
+	} else {
+		v.Template = container.Placeholder
 	}
 	v.Name = "-Xmx"
 	v.Value = size
