@@ -31,7 +31,7 @@ const (
 	poolPrefix  = "KafkaNodePool."
 )
 
-var fieldKey = regexp.MustCompile(`\A((service|services|compose|spec|Kafka|KafkaNodePool)\.|plain-users|(heap|nofile|brokers|services|release)\z)`)
+var fieldKey = regexp.MustCompile(`\A((service|services|compose|spec|Kafka|KafkaNodePool|kustomization)\.|plain-users|(heap|nofile|brokers|services|release)\z)`)
 
 // IsFieldKey reports whether a key has the form of those of [File.Fields].
 func IsFieldKey(key string) bool { return fieldKey.MatchString(key) }
@@ -102,7 +102,7 @@ var (
 	section = anyPath(`service\.(environment|deploy)`, `compose(\.\w+)?`, `listener\.configuration(\.bootstrap|\.brokers(\.\w+)?)?`,
 		`(Kafka|pool|spec)(\..*)?\.(template(\.\w+)?|metadata(\.annotations)?|jvmOptions)`, `spec\.kafka\.config`)
 	// opened has a key for each member. Any other field is one line of a gate.
-	opened = anyPath(`service(\.environment)?|compose|Kafka(\.metadata)?|spec(\.kafka)?|pool`, `(listener|spec\.kafka\.authorization)(\..*)?`)
+	opened = anyPath(`service(\.environment)?|compose|kustomization|Kafka(\.metadata)?|spec(\.kafka)?|pool`, `(listener|spec\.kafka\.authorization)(\..*)?`)
 )
 
 func isLeftOut(path string) bool {

@@ -25,7 +25,7 @@ type fieldReader struct {
 }
 
 // strimziFields returns the [File.Fields] of a Kafka resource and its pools. The error says why some are missing.
-func strimziFields(resource kubefile.Node, all nodePools) (map[string]*Field, error) {
+func strimziFields(resource kubefile.Node, all nodePools, o Options) (map[string]*Field, error) {
 	r := &fieldReader{found: map[string]*Field{}}
 	r.add("Kafka", "Kafka", resource, r.members("Kafka", resource, "kind", "spec"))
 	spec := r.members("spec", resource.Get("spec"))
@@ -35,6 +35,9 @@ func strimziFields(resource kubefile.Node, all nodePools) (map[string]*Field, er
 	r.addListeners(resource.Get("spec", "kafka", "listeners"))
 	for _, pool := range all.pools {
 		r.addPool(pool, kafka)
+	}
+	if !o.WithoutPools {
+		r.addKustomization(append([]kubefile.Node{resource}, all.pools...), o.Check)
 	}
 	return r.found, r.err
 }

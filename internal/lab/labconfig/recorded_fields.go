@@ -20,6 +20,7 @@ var plainField = regexp.MustCompile(`\A(` + strings.Join([]string{
 	`service\.(ports|volumes|env_file|secrets|configs|depends_on|deploy)\..*`, `service\.networks\.[^.]+\.aliases`,
 	`service\.environment\.KAFKA_(CLIENT|INTER_BROKER|CONTROLLER)_USERS?`,
 	`compose\.(name|\w+\.[^.]+\.(name|driver|file|driver_opts\.type))`,
+	`kustomization\.(resources|components|namespace|namePrefix|nameSuffix|patches\.(path|target\..*))`,
 	`(Kafka|pool\.head)\.(apiVersion|metadata\.(name|namespace|annotations\.strimzi\.io/(kraft|node-pools)))`,
 	`(spec\.\w+|pool)\.(version|metadataVersion|image|roles|quotas\.(type|excludedPrincipals)|(storage|rack|resources)\..*)`,
 	`.*\.(watchedNamespace|template\.pod\.(affinity|tolerations|topologySpreadConstraints)\..*|(env|javaSystemProperties)\.name)`,

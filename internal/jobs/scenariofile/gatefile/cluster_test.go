@@ -70,3 +70,20 @@ func TestOnlyAKeyThatRepeatsKafkasDefaultComesAndGoesUnseen(t *testing.T) {
 		}
 	}
 }
+
+func TestAKustomizationThatRenamesPatchesOrDropsAPartOfTheClusterIsADifference(t *testing.T) {
+	t.Parallel()
+	const kustomization = "namespace: kafka\nresources: [config, topics.yaml]\nsecretGenerator: [{name: a, literals: [x=MARKER]}]\n"
+	g := gateWithFile(t, "kustomization.yaml", kustomization, resource)
+	for text, keys := range map[string]string{
+		changed(kustomization, "kafka", "prod"):                        "kustomization.namespace",
+		changed(kustomization, "config, ", ""):                         "kustomization.resources",
+		kustomization + "patches: [{path: small.yaml}]\n":              "kustomization.patches",
+		changed(kustomization, "topics", "users", "MARKER", "MARKER2"): "",
+	} {
+		g.write("kustomization.yaml", text)
+		if got := keysOf(g.plan().Untested.Differences); got != keys {
+			t.Errorf("differences = %q, want %q for:\n%s", got, keys, text)
+		}
+	}
+}
