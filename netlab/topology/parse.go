@@ -19,6 +19,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/base/textfile"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
+	"github.com/brokerlab/brokerlab/internal/base/yamltext"
 )
 
 // Limits that keep a hostile file from using excessive CPU time or memory.
@@ -224,7 +225,7 @@ func (r *reporter) reportSyntaxError(err error) {
 			message = `invalid header option (a value that begins with > needs quotes, as in "> 4s"; so does one with |)`
 		}
 		if strings.Contains(message, "'\t'") {
-			message = "found a tab, which YAML does not allow here: indent nested keys with spaces"
+			message = yamltext.ReasonTab
 		}
 		if propertyLine.MatchString(yamlErr.GetToken().Value) {
 			message = "YAML has no KEY=VALUE: write KEY: VALUE, with a space after the colon"
@@ -240,7 +241,7 @@ func (r *reporter) reportSyntaxError(err error) {
 func (r *reporter) reportNoBreakSpace(text []byte) {
 	if before, _, found := bytes.Cut(text, []byte("\u00a0")); found {
 		r.positions["space"] = textPosition{1 + bytes.Count(before, []byte{'\n'}), 1}
-		r.errorAt("space", "the line has a no-break space (U+00A0), which YAML does not treat as a space")
+		r.errorAt("space", yamltext.ReasonNoBreakSpace)
 	}
 }
 

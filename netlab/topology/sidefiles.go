@@ -104,7 +104,7 @@ func readJSONLines[T any](
 		lineResolver.errorAt("", "the line is longer than %d bytes: want one JSON object per line", maxLineBytes)
 	case err != nil:
 		lineResolver.errorAt("", "read %s: %v", key, err)
-	case entries == 0:
+	case entries == 0 && len(lineResolver.problems) == 0:
 		r.errorAt(key, "%s is empty", path)
 	}
 	r.problems = append(r.problems, lineResolver.problems...)

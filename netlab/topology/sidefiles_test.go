@@ -65,3 +65,11 @@ func TestProblemsInSideFilesNameFileAndLine(t *testing.T) {
 		}
 	}
 }
+
+func TestASideFileThatIsNotUTF8HasOneProblem(t *testing.T) {
+	t.Parallel()
+	_, err := parseWithSideFiles(t, `{"name": "caf`+"\xe9"+`"}`, expectEntry)
+	if err == nil || !strings.Contains(err.Error(), "users.jsonl:1:") || strings.Contains(err.Error(), "is empty") {
+		t.Errorf("error = %v, want only the encoding of line 1", err)
+	}
+}

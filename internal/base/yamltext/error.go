@@ -46,6 +46,8 @@ func NewError(text []byte, err error) *Error {
 			e.Reason = missingColon
 		}
 	}
+	atTab := bytes.HasPrefix(text[offsetOf(text, refusal.Mark):], []byte("\t"))
+	e.explain(text, refusal.Stage == yaml.ReaderStage, atTab || strings.Contains(refusal.Message, "tab character"))
 	return e
 }
 

@@ -45,6 +45,10 @@ func Documents(text []byte) iter.Seq2[*yaml.Node, *Error] {
 				continue
 			}
 			yielded++
+			if key := findNoBreakIndent(document); key != nil {
+				yield(nil, &Error{key.Line, ReasonNoBreakSpace})
+				return
+			}
 			restoreText(document)
 			if !yield(document, nil) {
 				return

@@ -76,6 +76,27 @@ func TestAnErrorNamesTheDamagedLine(t *testing.T) {
 	}
 }
 
+func TestAnInvisibleCharacterIsExplainedAtItsLine(t *testing.T) {
+	t.Parallel()
+	const above, below = "# \u00a0\nspec:\n  kind: a\n", "\n  type: b\n"
+	for damaged, want := range map[string]string{
+		"\tname: ann":           ReasonTab,
+		"  more:\n\tname: ann":  ReasonTab,
+		"\u00a0\u00a0name: ann": ReasonNoBreakSpace,
+		"  \u00a0name: ann":     ReasonNoBreakSpace,
+		"  name:\u00a0ann":      ReasonNoBreakSpace,
+		"  # caf\xe9":           "save the file as UTF-8",
+	} {
+		line := 4 + strings.Count(damaged, "\n")
+		if _, err := asJSON(t, above+damaged+below); err == nil || err.Line != line || !strings.Contains(err.Reason, want) {
+			t.Errorf("with %q: error = %v, want line %d and %q", damaged, err, line, want)
+		}
+	}
+	if _, err := asJSON(t, above+"  note: a\u00a0b:\u00a0c\td\n  text: |\n    \u00a0e: f"+below); err != nil {
+		t.Errorf("inside of values: %v, want no error", err)
+	}
+}
+
 func TestRewritesAreLimited(t *testing.T) {
 	t.Parallel()
 	if _, err := asJSON(t, strings.Repeat("- [-]\n", 100)); err != nil {
