@@ -49,6 +49,8 @@ type Release struct {
 	File     string // the file of that resource
 	// UserNamespace is the namespace whose KafkaUsers apply to that resource, or "" if that is not known.
 	UserNamespace string
+
+	mayBeSuperUsers string // see [CheckSuperUser]; each follows a semicolon
 }
 
 // Options controls how a file is read.
@@ -131,7 +133,7 @@ func parseAnyFormat(name string, content []byte, o Options) (*File, error) {
 	}
 	shortened := heads(text)
 	switch {
-	case composeLine.MatchString(shortened) && !otherYAML.MatchString(shortened):
+	case composeLine.MatchString(shortened) && !otherYAML.MatchString(shortened), container.IsComposeJSON([]byte(text)):
 		return parseCompose(name, text, o)
 	case describedLine.MatchString(shortened):
 		return parseDescribed(name, text, o)

@@ -109,6 +109,11 @@ func (s *strimzi) digest(key string, n kubefile.Node, except ...string) {
 	}
 }
 
+// isV1 reports whether a resource has the API version v1, the only one since Strimzi 1.0.
+func isV1(resource kubefile.Node) bool {
+	return resource.Get("apiVersion").Text() == "kafka.strimzi.io/v1"
+}
+
 // isOld reports whether a resource has an API version before v1beta2.
 func isOld(resource kubefile.Node) bool {
 	return slices.Contains([]string{"kafka.strimzi.io/v1alpha1", "kafka.strimzi.io/v1beta1"}, resource.Get("apiVersion").Text())
@@ -203,13 +208,7 @@ func (s *strimzi) authorization(resource kubefile.Node, mutualTLS bool) {
 	case anyPlaceholder.MatchString(name.Text()):
 		s.warn(name.Place(), "the name is a placeholder, so the super users that the operator names after the cluster are left out")
 	default:
-		parts := []string{"kafka", "entity-topic-operator", "entity-user-operator", "kafka-exporter", "cruise-control"}
-		if isOld(resource) {
-			parts = slices.Replace(parts, 1, 3, "entity-operator")
-		}
-		for _, part := range parts {
-			users = append(users, fmt.Sprintf("CN=%s-%s,O=io.strimzi", name.Text(), part))
-		}
+		users = append(users, s.componentUsers(resource)...)
 	}
 	list := n.Get("superUsers")
 	if !list.IsList() && list.Exists() {

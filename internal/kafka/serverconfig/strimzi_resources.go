@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -41,6 +42,9 @@ func strimziResources(resource kubefile.Node, all nodePools) (Resources, []Refus
 		r.ipv4Only = r.ipv4Only && other.ipv4Only
 	}
 	r.readPoolJVMs(pools, kafka)
+	if stray := checkOwnMemory(pools, kafka); stray != nil && isV1(resource) {
+		r.SetMemory(Limit{Err: stray})
+	}
 	if err != nil {
 		return Resources{Heap: Limit{Err: err}, Memory: Limit{Err: err}}, nil
 	}
@@ -71,6 +75,20 @@ func poolResources(pool, kafka kubefile.Node) Resources {
 	r.readOtherOptions(jvm)
 	r.checkTemplate(section("template"))
 	return r
+}
+
+// checkOwnMemory returns an error if a pool relies on the memory limit of spec.kafka, a field that the API v1 lacks.
+func checkOwnMemory(pools []kubefile.Node, kafka kubefile.Node) error {
+	stray := kafka.Get("resources", "limits", "memory")
+	i := slices.IndexFunc(pools, func(pool kubefile.Node) bool { return pool == kafka || !pool.Get("resources").Exists() })
+	if i < 0 || !stray.Exists() {
+		return nil
+	}
+	where := "the node pool at " + pools[i].Place()
+	if pools[i] == kafka {
+		where = "the node pools, which are not among the files"
+	}
+	return fmt.Errorf("%s: the API v1 has no spec.kafka.resources: Strimzi reads only those of %s", stray.Place(), where)
 }
 
 func strimziLimit(section kubefile.Node, key, example string, parse func(string) (int64, error)) Limit {

@@ -175,3 +175,58 @@ func TestAListInTheConfigOfAKafkaResourceIsRefused(t *testing.T) {
 		t.Errorf("Load = %v, want an error in line 26", err)
 	}
 }
+
+func TestAComponentIsASuperUserAsInTheReleasesOfStrimziThatTheFileFits(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ api, version, spec, cruiseControl, extraMetrics string }{
+		{"v1beta2", "4.1.0", "", "yes", "no"},
+		{"v1", "4.2.0", "", "yes", "no"},
+		{"v1", "4.3.0", "", "unknown", "no"},
+		{"v1", "", "", "unknown", "no"},
+		{"v1", "'{{ .version }}'", "", "unknown", "no"},
+		{"v1", "", "cruiseControl: {}", "yes", "no"},
+		{"v1", "4.4.0", "", "no", "no"},
+		{"v1", "4.3.0", "extraMetrics: {}", "no", "yes"},
+	} {
+		text := fmt.Sprintf("apiVersion: kafka.strimzi.io/%s\nkind: Kafka\nmetadata: {name: a}\nspec:\n  %s\n  kafka:\n"+
+			"    version: %s\n    listeners: []\n    authorization: {type: simple}\n", tc.api, tc.spec, tc.version)
+		c, err := serverconfig.Load(project(t, "f", text), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for component, want := range map[string]string{"cruise-control": tc.cruiseControl, "extra-metrics": tc.extraMetrics} {
+			user := "User:CN=a-" + component + ",O=io.strimzi"
+			got := map[bool]string{true: "yes", false: "no"}[strings.Contains(c.SuperUsers, user)]
+			if serverconfig.CheckSuperUser(c, user) != nil {
+				got = "unknown"
+			}
+			if got != want {
+				t.Errorf("%+v: is %s a super user: %s, want %s", tc, component, got, want)
+			}
+		}
+	}
+}
+
+func TestOnlyAPoolOfTheAPIBeforeV1InheritsItsMemory(t *testing.T) {
+	t.Parallel()
+	const (
+		memory = "resources: {limits: {memory: 6Gi}}\n"
+		pool   = "---\napiVersion: kafka.strimzi.io/v1\nkind: KafkaNodePool\n" +
+			"metadata: {name: p, labels: {strimzi.io/cluster: prod}}\nspec:\n  roles: [broker]\n"
+	)
+	old := kafkaResource + "    " + memory
+	current := strings.Replace(old, "v1beta2", "v1", 1)
+	for text, want := range map[string]string{
+		old + pool: "3221225472 <nil>", current + pool + "  " + memory: "3221225472 <nil>",
+		current + pool: "the node pool at ", current: "not among the files",
+	} {
+		c, err := serverconfig.Load(project(t, "f", text), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		heap := serverconfig.ResourcesOf(c).Heap
+		if got := fmt.Sprint(heap.Value, heap.Err); !strings.Contains(got, want) {
+			t.Errorf("heap = %s, want %q for:\n%s", got, want, text)
+		}
+	}
+}

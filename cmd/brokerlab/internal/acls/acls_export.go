@@ -53,8 +53,8 @@ list, from kubectl get kafkausers -o yaml. An empty list says that the cluster h
 --output may name an input, unless that file would lose these fields or other Kubernetes resources. An input
 without ACLs replaces no other file.
 
-Strimzi 1.0 serves only the API version v1, and creates a user only if it has the label strimzi.io/cluster: use
---strimzi-api-version and --strimzi-cluster.
+Strimzi creates a user only if it has the label strimzi.io/cluster: use --strimzi-cluster. Before Strimzi 0.49, also use
+--strimzi-api-version v1beta2.
 
 Reading from a cluster needs DESCRIBE on the cluster. Exit status: 0 written, 1 the format cannot express an ACL or the
 file cannot be written, 2 the ACLs cannot be read, none was read and a file was not understood, the list of KafkaUsers is
@@ -63,8 +63,7 @@ missing, or --output is refused.`,
   brokerlab acls export acls.txt --to ksm-csv --output acls.csv
   echo '{"apiVersion": "v1", "kind": "List", "items": []}' > no-users.json
   grep -v -e 'User:\*' -e auditor acls.txt |
-    brokerlab acls export - no-users.json --to strimzi \
-      --strimzi-api-version v1 --strimzi-cluster main
+    brokerlab acls export - no-users.json --to strimzi --strimzi-cluster main
   brokerlab acls export --bootstrap-server localhost:9092 --to terraform`),
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
 	}
@@ -75,7 +74,7 @@ missing, or --output is refused.`,
 func (o *exportOptions) addFlags(c *cobra.Command) *cobra.Command {
 	addACLSource(c, &o.aclSource)
 	addACLFormat(c, &o.to, "to", "output")
-	c.Flags().StringVar(&o.options.StrimziAPIVersion, "strimzi-api-version", "", "the API `version` of KafkaUser resources: v1 or v1beta2 (default v1beta2)")
+	c.Flags().StringVar(&o.options.StrimziAPIVersion, "strimzi-api-version", "", "the API `version` of KafkaUser resources: v1 or v1beta2 (default v1)")
 	c.Flags().StringVar(&o.options.StrimziCluster, "strimzi-cluster", "", "set the label strimzi.io/cluster to this `name` of a Kafka resource")
 	return c
 }
@@ -103,9 +102,6 @@ func (o *exportOptions) format() (to aclfile.Format, err error) {
 
 // strimziWarnings name the flags without which Strimzi may not accept the output.
 func (o *exportOptions) strimziWarnings() (warnings []string) {
-	if o.options.StrimziAPIVersion == "" {
-		warnings = append(warnings, "the API version is v1beta2. Strimzi 1.0 serves only kafka.strimzi.io/v1: use --strimzi-api-version v1")
-	}
 	if o.options.StrimziCluster == "" {
 		warnings = append(warnings, "Strimzi creates no user without the label strimzi.io/cluster: set it with --strimzi-cluster NAME")
 	}

@@ -183,8 +183,8 @@ func TestADiffHonoursTheKafkaVersion(t *testing.T) {
 func TestExportPrintsAdviceForStrimziAndSpreadsheets(t *testing.T) {
 	t.Parallel()
 	export := "export " + writeReadACLs(t, "ALLOW User:ann =1+1 *") + " " + noKafkaUsers(t)
-	expectACLs(t, export+" --to strimzi", 0, "kafka.strimzi.io/v1beta2", "use --strimzi-api-version v1", "--strimzi-cluster NAME")
-	expectACLs(t, export+" --to strimzi --strimzi-api-version v1 --strimzi-cluster main", 0, "kafka.strimzi.io/v1 kind", `strimzi.io/cluster: "main"`, "!use --strimzi-api-version", "!--strimzi-cluster NAME")
+	expectACLs(t, export+" --to strimzi", 0, "kafka.strimzi.io/v1 kind", "!--strimzi-api-version", "--strimzi-cluster NAME")
+	expectACLs(t, export+" --to strimzi --strimzi-api-version v1beta2 --strimzi-cluster main", 0, "kafka.strimzi.io/v1beta2 kind", `strimzi.io/cluster: "main"`, "!--strimzi-cluster NAME")
 	expectACLs(t, export+" --to strimzi --strimzi-api-version v2", 2, "one of v1, v1beta2")
 	expectACLs(t, export+" --to jsonl --strimzi-cluster main", 2, "need --to strimzi")
 	expectACLs(t, export+" --to ksm-csv", 1, "jsonl", "!KafkaPrincipal")

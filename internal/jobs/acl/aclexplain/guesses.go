@@ -1,18 +1,24 @@
 package aclexplain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/brokerlab/brokerlab/broker/acl"
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclsource"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
 )
 
-// checkUnread returns [aclsource.ErrUnread] if ACLs that were not read may decide a query.
+// checkUnread returns [aclsource.ErrUnread] if ACLs that were not read may decide a query. It is also an error if
+// the principal may be a super user.
 func (e *Explainer) checkUnread(q acl.Query) error {
-	if _, isSuper := e.setup.SuperUsers[q.Principal]; isSuper || len(e.setup.Unread) == 0 || e.noAuthorizer {
+	if _, isSuper := e.setup.SuperUsers[q.Principal]; isSuper || e.noAuthorizer {
 		return nil
+	}
+	if err := serverconfig.CheckSuperUser(e.setup.Config, q.Principal); err != nil || len(e.setup.Unread) == 0 {
+		return err
 	}
 	if e.own.Reason(q).Rule == acl.DefaultAllow { // anybody's ACL would close the resource
 		return e.setup.CheckAllRead()
@@ -28,9 +34,9 @@ func CheckReadFor(s *aclsource.Setup, who string) error {
 	case isSuper || s.IgnoresACLs():
 		return nil
 	case who == "" || s.AllowEveryone:
-		return s.CheckAllRead()
+		return cmp.Or(s.CheckAllRead(), serverconfig.CheckSuperUser(s.Config, who))
 	}
-	return s.CheckReadFor(shortName(who))
+	return cmp.Or(s.CheckReadFor(shortName(who)), serverconfig.CheckSuperUser(s.Config, who))
 }
 
 // CheckVersion returns [aclsource.ErrVersion] if the assumed Kafka version decides one of the answers.

@@ -308,7 +308,7 @@ func (c *nodeCopier) buildUser(u *kafkaUser, o Options, hasACLs bool) *yaml.Node
 	}
 	version := u.apiVersion
 	if o.StrimziAPIVersion != "" || version == "" {
-		version = "kafka.strimzi.io/" + cmp.Or(o.StrimziAPIVersion, StrimziV1Beta2)
+		version = "kafka.strimzi.io/" + cmp.Or(o.StrimziAPIVersion, StrimziV1)
 	}
 	document := &yaml.Node{Kind: yaml.MappingNode}
 	appendField(document, "apiVersion", scalarNode(version))

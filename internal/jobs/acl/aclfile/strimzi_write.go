@@ -72,7 +72,7 @@ const simpleAuthorization = "\n  authorization:\n    type: simple\n"
 func newUserHeader(principal string, o Options) string {
 	name, usesCertificate := strings.CutPrefix(strings.TrimPrefix(principal, "User:"), "CN=")
 	text := fmt.Sprintf("apiVersion: kafka.strimzi.io/%s\nkind: KafkaUser\nmetadata:\n  name: %q\n",
-		cmp.Or(o.StrimziAPIVersion, StrimziV1Beta2), name)
+		cmp.Or(o.StrimziAPIVersion, StrimziV1), name)
 	if o.StrimziCluster != "" {
 		text += fmt.Sprintf("  labels:\n    %s: %q\n", kubefile.ClusterLabel, o.StrimziCluster)
 	}

@@ -14,7 +14,7 @@ import (
 
 // Options are the settings of [Export]. The zero value is valid.
 type Options struct {
-	StrimziAPIVersion string // [StrimziV1] or [StrimziV1Beta2]; if empty, new users get StrimziV1Beta2
+	StrimziAPIVersion string // [StrimziV1] or [StrimziV1Beta2]; if empty, new users get StrimziV1
 	StrimziCluster    string // the value of the label strimzi.io/cluster; if empty, new users get no label
 
 	// KafkaUsers holds the users of the input, which are written back with their new ACLs, even if they have none.

@@ -19,8 +19,8 @@ func TestTwoPrincipalsOfOneKafkaUserAreRefused(t *testing.T) {
 func TestKafkaUsersGetTheChosenAPIVersionAndCluster(t *testing.T) {
 	t.Parallel()
 	for want, o := range map[string]Options{
-		"kafka.strimzi.io/v1beta2\nkind: KafkaUser\nmetadata:\n  name: \"ann\"\nspec:\n":                                        {},
-		"kafka.strimzi.io/v1\nkind: KafkaUser\nmetadata:\n  name: \"ann\"\n  labels:\n    strimzi.io/cluster: \"007\"\nspec:\n": {StrimziAPIVersion: StrimziV1, StrimziCluster: "007"},
+		"kafka.strimzi.io/v1\nkind: KafkaUser\nmetadata:\n  name: \"ann\"\nspec:\n":                                                  {},
+		"kafka.strimzi.io/v1beta2\nkind: KafkaUser\nmetadata:\n  name: \"ann\"\n  labels:\n    strimzi.io/cluster: \"007\"\nspec:\n": {StrimziAPIVersion: StrimziV1Beta2, StrimziCluster: "007"},
 	} {
 		var out strings.Builder
 		if _, err := Export(&out, Strimzi, []acl.Binding{readsOrders("User:ann")}, o); err != nil || !strings.Contains(out.String(), want) {

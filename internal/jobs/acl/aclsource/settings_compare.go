@@ -98,6 +98,11 @@ func (r *reader) judgeNode(in *input, node string, settings map[string]servercon
 func (c *comparison) shareSettings() {
 	before := c.before
 	after := c.after
+	for user := range before.SuperUsers { // one that may stay a super user is not known to lose anything
+		if serverconfig.CheckSuperUser(after.Config, user) != nil {
+			after.SuperUsers[user] = struct{}{}
+		}
+	}
 	switch {
 	case after.SettingsFrom == "" && before.SettingsFrom != "":
 		after.takeSettings(before.Setup)

@@ -16,6 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/jobs/acl/aclscript"
 	"github.com/brokerlab/brokerlab/internal/kafka/kubefile"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
 // Kind is a kind of file.
@@ -147,7 +148,7 @@ func isLab(head []byte) bool {
 }
 
 func isCompose(name string, head []byte) bool {
-	listsServices := servicesKey.Match(head) || composeName.MatchString(name)
+	listsServices := servicesKey.Match(head) || composeName.MatchString(name) || container.IsComposeJSON(head)
 	return listsServices && serviceField.Match(head)
 }
 

@@ -1,8 +1,10 @@
 package container
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -41,6 +43,24 @@ var (
 	errWrongType  = errors.New("a field has the wrong type; docker compose config names it")
 	quotedValue   = regexp.MustCompile("(?s) `.*|map\\[.*|\\[\\]interface.*")
 )
+
+// IsComposeJSON reports whether a text is a JSON object with services, as docker compose config --format json prints it.
+// The rest of the text may be damaged.
+func IsComposeJSON(text []byte) bool {
+	d := jsontext.NewDecoder(bytes.NewReader(text), jsontext.AllowInvalidUTF8(true))
+	if token, err := d.ReadToken(); err != nil || token.Kind() != '{' || !bytes.Contains(text, []byte(`"services"`)) {
+		return false
+	}
+	for d.PeekKind() == '"' {
+		if key, err := d.ReadToken(); err == nil && key.String() == "services" {
+			return d.PeekKind() == '{'
+		}
+		if d.SkipValue() != nil {
+			return false
+		}
+	}
+	return false
+}
 
 // fileNames lists the files that docker compose merges in the project's directory, if they include the one that was asked for.
 func (p *project) fileNames() []string {
@@ -99,7 +119,7 @@ func (p *project) scan(name, text string) error {
 	p.scanned[p.path(name)] = true
 	for document, mistake := range yamltext.Documents([]byte(text)) {
 		if mistake != nil {
-			return YAMLError(p.shown(name)+": invalid Compose file", mistake)
+			return fmt.Errorf("%s:%d: invalid Compose file: %s", p.shown(name), mistake.Line, mistake.Reason)
 		}
 		if err := p.walk(name, document, nil); err != nil {
 			return err
