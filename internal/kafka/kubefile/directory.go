@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 
 	"github.com/brokerlab/brokerlab/internal/base/filenames"
 	"github.com/brokerlab/brokerlab/internal/base/textfile"
@@ -60,7 +61,7 @@ func (s *Search) Below(dir string) error {
 		case !mayBeApplied(relPath):
 			return nil
 		}
-		err = s.read(path)
+		err = s.read(path, Kafka)
 		if errors.Is(err, fs.ErrNotExist) && !manifestName.MatchString(entry.Name()) { // a dangling link
 			return nil
 		}
@@ -68,8 +69,9 @@ func (s *Search) Below(dir string) error {
 	})
 }
 
-// Beside searches the other files in the directory of a file: those of YAML or JSON, and those with its extension. The
-// directory may be anybody's, so a file that cannot be read is an error only if its name suggests a part of a cluster.
+// Beside searches the other files in the directory of a file, if they mention a node pool: those of YAML or JSON, and
+// those with its extension. The directory may be anybody's, so a file that cannot be read is an error only if its name
+// suggests a part of a cluster.
 func (s *Search) Beside(file string) error {
 	own, err := os.Stat(file)
 	dir := filepath.Dir(file)
@@ -90,7 +92,7 @@ func (s *Search) Beside(file string) error {
 			continue
 		}
 		path := filepath.Join(dir, name)
-		switch err = s.read(path); {
+		switch err = s.read(path, NodePool); {
 		case err == nil:
 		case clusterName.MatchString(name):
 			return fmt.Errorf("%s may have a node pool of %s: %w", path, file, err)
@@ -112,8 +114,8 @@ func (s *Search) check(path string) error {
 	return s.Check(path)
 }
 
-// read adds the parts of a file. It does not open a pipe or a device.
-func (s *Search) read(path string) error {
+// read adds the parts of a file, if it has a word. It does not open a pipe or a device.
+func (s *Search) read(path, word string) error {
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
@@ -124,30 +126,32 @@ func (s *Search) read(path string) error {
 	if !info.Mode().IsRegular() || s.hasSeen(info) {
 		return nil
 	}
-	if err = s.check(path); errors.Is(err, fs.ErrNotExist) {
+	switch err = s.check(path); {
+	case errors.Is(err, fs.ErrNotExist):
 		return nil
-	} else if err != nil {
+	case err != nil:
 		return err
 	}
 	text, err := readManifest(path)
+	if err != nil {
+		return err
+	}
 	if filenames.IsKustomization(filepath.ToSlash(path)) && partKind.Match(text) {
 		s.Warnings = append(s.Warnings, path+": its patches are not applied: "+AdviceRender)
+		return nil
+	}
+	if !bytes.Contains(text, []byte(word)) {
 		return nil
 	}
 	if parts := ClusterParts(path, text); len(parts) > 0 {
 		s.Parts = append(s.Parts, parts...)
 		s.seen = append(s.seen, info)
 	}
-	return err
+	return nil
 }
 
 func (s *Search) hasSeen(file fs.FileInfo) bool {
-	for _, other := range s.seen {
-		if os.SameFile(file, other) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.seen, func(other fs.FileInfo) bool { return os.SameFile(file, other) })
 }
 
 // readManifest returns the text of a file, or nil if its head shows that it has no Kubernetes resources.

@@ -29,7 +29,7 @@ type brokerFile struct {
 // addFileFlags adds the flags. verb says what the command does with the broker.
 func (o *brokerFile) addFileFlags(c *cobra.Command, verb string) {
 	c.Flags().StringVar(&o.properties, "properties", "",
-		verb+" the broker of this configuration `file`, such as server.properties, in a temporary lab")
+		verb+" the broker of this configuration `file`, such as server.properties or a directory of Strimzi's resources, in a temporary lab")
 	c.Flags().StringVar(&o.service, "service", "",
 		"the Compose service, Kafka resource or broker ID to read, by `name`, if --properties has several brokers")
 }
