@@ -97,6 +97,14 @@ func TestThePoolsOfAKafkaResourceHaveTheCollectorThatTheirJVMsWouldRun(t *testin
 	}
 }
 
+func TestAPoolInheritsTheLimitOnCPUsOnlyBeforeV1(t *testing.T) {
+	text := kafkaResourceWith("resources: {limits: {cpu: 1}}") +
+		nodePool("shop", "roles: [broker], jvmOptions: {-XX: {ExitOnOutOfMemoryError: true}}")
+	expectCollector(t, readResources(t, text), "Serial", text)
+	text = strings.ReplaceAll(text, "v1beta2", "v1")
+	expectCollector(t, readResources(t, text), "G1", text)
+}
+
 func TestPoolsWithDifferentJVMOptionsHaveNoKnownOptions(t *testing.T) {
 	pool := func(size string) string {
 		return nodePool("shop", "roles: [broker], jvmOptions: {-XX: {MaxDirectMemorySize: "+size+"}}")

@@ -45,12 +45,17 @@ func (r *Resources) readXXOptions(options kubefile.Node) {
 }
 
 // readPoolJVMs reads what decides the collector of each pool of brokers, and checks that they have the same options.
-func (r *Resources) readPoolJVMs(pools []kubefile.Node, kafka kubefile.Node) {
+func (r *Resources) readPoolJVMs(pools []kubefile.Node, resource kubefile.Node) {
+	kafka := resource.Get("spec", "kafka")
+	var shared kubefile.Node
+	if !isV1(resource) {
+		shared = kafka.Get("resources")
+	}
 	r.StatesJVM = true
 	for i, pool := range pools {
 		own := poolResources(pool, kafka)
 		if len(own.collector.cpus) == 0 { // ActiveProcessorCount replaces the limit
-			limits := pool.Get("resources").Or(kafka.Get("resources")).Get("limits")
+			limits := pool.Get("resources").Or(shared).Get("limits")
 			own.collector.cpus = []Limit{strimziLimit(limits, "cpu", "1500m", parseCPUs)}
 		}
 		if i == 0 {

@@ -41,7 +41,7 @@ func strimziResources(resource kubefile.Node, all nodePools) (Resources, []Refus
 		r.heapPercent = min(r.heapPercent, other.heapPercent) // 0 unless all heaps follow the memory
 		r.ipv4Only = r.ipv4Only && other.ipv4Only
 	}
-	r.readPoolJVMs(pools, kafka)
+	r.readPoolJVMs(pools, resource)
 	if stray := checkOwnMemory(pools, kafka); stray != nil && isV1(resource) {
 		r.SetMemory(Limit{Err: stray})
 	}
