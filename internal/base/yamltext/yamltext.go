@@ -45,16 +45,21 @@ func Documents(text []byte) iter.Seq2[*yaml.Node, *Error] {
 				continue
 			}
 			yielded++
-			if key := findNoBreakIndent(document); key != nil {
-				yield(nil, &Error{key.Line, ReasonNoBreakSpace})
-				return
-			}
-			restoreText(document)
-			if !yield(document, nil) {
+			if !yieldDocument(document, yield) {
 				return
 			}
 		}
 	}
+}
+
+// yieldDocument yields a parsed document, or its mistake, and reports whether to go on.
+func yieldDocument(document *yaml.Node, yield func(*yaml.Node, *Error) bool) bool {
+	if key := findNoBreakIndent(document); key != nil {
+		yield(nil, &Error{key.Line, ReasonNoBreakSpace})
+		return false
+	}
+	restoreText(document)
+	return yield(document, nil)
 }
 
 func newLoader(text []byte) *yaml.Loader {

@@ -48,7 +48,7 @@ func undocumentedFlags() map[string]string {
 }
 
 // flagDefinition matches a line of a command's list of flags.
-var flagDefinition = regexp.MustCompile(`(?m)^  (?:-\w, |    )(--[\w-]+)`)
+var flagDefinition = regexp.MustCompile(`(?m)^ {2}(?:-\w, | {4})(--[\w-]+)`)
 
 func TestEachFlagThatAMessageNamesIsInTheHelp(t *testing.T) {
 	help, err := os.ReadFile("../../../docs/commands.md")

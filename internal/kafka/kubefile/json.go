@@ -40,6 +40,13 @@ func jsonDocuments(file string, text []byte) iter.Seq2[*yaml.Node, *Error] {
 	}
 }
 
+// jsonParser converts JSON that is known to be valid to YAML nodes.
+type jsonParser struct {
+	lines  *textfile.LineCounter
+	offset int
+	budget int // the number of nodes that may still be created; negative once the limit is exceeded
+}
+
 // yieldDocuments yields the value at the current offset, or the elements of an array. It reports whether to go on.
 func (p *jsonParser) yieldDocuments(file string, yield func(*yaml.Node, *Error) bool) bool {
 	isArray := p.lines.Text[p.offset] == '['
@@ -61,13 +68,6 @@ func (p *jsonParser) yieldDocuments(file string, yield func(*yaml.Node, *Error) 
 		}
 	}
 	return true
-}
-
-// jsonParser converts JSON that is known to be valid to YAML nodes.
-type jsonParser struct {
-	lines  *textfile.LineCounter
-	offset int
-	budget int // the number of nodes that may still be created; negative once the limit is exceeded
 }
 
 // advanceToNext skips white space, commas and colons. It returns true if it stops at a key or value, and false if it

@@ -112,10 +112,11 @@ func TestAScalarHasTheSameValueInYAMLAndJSON(t *testing.T) {
 
 func TestAliasesCannotMakeAFileEndless(t *testing.T) {
 	t.Parallel()
-	merges := "m0: &m0 {a: 1}\n"
+	lines := []string{"m0: &m0 {a: 1}\n"}
 	for i := 1; i < kubefile.MaxDepth; i++ {
-		merges += fmt.Sprintf("m%d: &m%[1]d {<<: [%s]}\n", i, strings.Repeat(fmt.Sprintf("*m%d,", i-1), 20))
+		lines = append(lines, fmt.Sprintf("m%d: &m%[1]d {<<: [%s]}\n", i, strings.Repeat(fmt.Sprintf("*m%d,", i-1), 20)))
 	}
+	merges := strings.Join(lines, "")
 	if got := firstResource(t, merges).Get(fmt.Sprint("m", kubefile.MaxDepth-1), "a").Text(); got != "1" {
 		t.Errorf("the merged field is %q, want 1", got)
 	}

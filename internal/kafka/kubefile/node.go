@@ -41,7 +41,7 @@ func (n Node) at(value *yaml.Node) Node {
 
 // Checked returns a node whose lookups, and those of the nodes below it, store their first mistake in *err. That is a
 // repeated key, or the lookup of a field in a scalar or a list. A nil pointer turns that off.
-func (n Node) Checked(err *error) Node {
+func (n Node) Checked(err *error) Node { //nolint:gocritic // ptrToRefParam: the lookups write to the caller's variable
 	n.err = err
 	return n
 }

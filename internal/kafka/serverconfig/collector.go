@@ -24,7 +24,7 @@ func (c Collector) String() string { return c.Name + " (" + c.Source + ")" }
 
 // CollectorOf returns the name of the collector that an option of a JVM selects, or "".
 func CollectorOf(option string) string {
-	if match := collectorSwitch.FindStringSubmatch(option); match != nil && match[1] == "+" {
+	if match := collectorSwitch.FindStringSubmatch(option); len(match) > 0 && match[1] == "+" {
 		return match[2]
 	}
 	return ""

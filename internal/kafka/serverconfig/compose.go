@@ -163,6 +163,7 @@ func (f *File) setByCommand(command, where string) {
 		for _, key := range []string{m[1], anyImageKey(m[1])} {
 			if _, name, _ := kafkaconfig.SplitListener(key); decidesAccess(name) {
 				f.Settings[key] = Setting{Value: container.Placeholder, Where: where, Unknown: "the service's command sets it"}
+				delete(f.variableOf, key)
 			}
 		}
 	}

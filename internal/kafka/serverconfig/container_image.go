@@ -95,6 +95,7 @@ type image struct {
 
 func fromContainer(s *container.Service, where string, o Options) (*File, error) {
 	m := &image{File: &File{Settings: map[string]Setting{}}, where: where, local: o.Local, mounts: s.Mounts, variables: s.Variables}
+	m.variableOf = map[string]string{}
 	if strings.Contains(s.Image.Value, "confluent-local") {
 		m.hasImageDefaults = true
 		for name, value := range confluentLocalDefaults() {
@@ -147,8 +148,9 @@ func (m *image) set(key string, v container.Variable) {
 		if e.Key != "" {
 			m.Settings[e.Key] = Setting{
 				Value: e.Value, Where: place(v), Line: v.Line, Unknown: v.Unknown, FromDotEnv: v.FromDotEnv,
-				Template: templateOf(e.Key, key, v), lines: e.Lines, variable: v.Name,
+				Template: templateOf(e.Key, key, v), lines: e.Lines,
 			}
+			m.variableOf[e.Key] = v.Name
 		}
 	}
 	if len(entries) > 1 {

@@ -30,6 +30,7 @@ type Deployment struct {
 	// env_file. Another machine may have them.
 	LacksEnvFile, LacksSettings bool
 
+	variableOf  map[string]string    // by config: the variable that sets it
 	members     []*container.Service // the other Kafka nodes of Container's cluster
 	written     container.Written    // Container's fields, or the variables of an environment file
 	definitions container.Written    // the project's other fields

@@ -71,13 +71,11 @@ func plainUserNames(config string) string {
 	return cmp.Or(strings.Join(slices.Sorted(maps.Keys(jaas.PlainUsers(modules))), ","), "none")
 }
 
-// anyPath matches a whole [Field.Path].
-func anyPath(patterns ...string) *regexp.Regexp {
-	return regexp.MustCompile(`\A(` + strings.Join(patterns, "|") + `)\z`)
-}
+// anyPath returns the pattern for a whole [Field.Path].
+func anyPath(patterns ...string) string { return `\A(` + strings.Join(patterns, "|") + `)\z` }
 
 // leftOut is the short list: the only parts of a deployment that a gate does not compare, each with its reason.
-var leftOut = anyPath(
+var leftOut = regexp.MustCompile(anyPath(
 	// Logs and metrics only leave the broker.
 	`service\.logging`, `spec\.(kafka|zookeeper|cruiseControl|entityOperator\.\w+)\.(logging|metrics|metricsConfig|jvmOptions\.gcLoggingEnabled)`,
 	`pool\.jvmOptions\.gcLoggingEnabled`, `spec\.(kafkaExporter|extraMetrics)`,
@@ -93,16 +91,16 @@ var leftOut = anyPath(
 	// Kubernetes writes these itself. A finalizer only delays a deletion.
 	`(Kafka|pool\.head)\.(status|metadata\.(uid|resourceVersion|generation|creationTimestamp|managedFields|selfLink|finalizers))`,
 	`listener\.configuration\.finalizers`,
-)
+))
 
 var (
 	// resourceAnnotation captures the name of an annotation of a Kafka resource or a pool.
 	resourceAnnotation = regexp.MustCompile(`\A(?:Kafka|pool\.head)\.metadata\.annotations\.(.*)`)
 	// section only holds other fields, so an empty one is the same as none.
-	section = anyPath(`service\.(environment|deploy)`, `compose(\.\w+)?`, `listener\.configuration(\.bootstrap|\.brokers(\.\w+)?)?`,
-		`(Kafka|pool|spec)(\..*)?\.(template(\.\w+)?|metadata(\.annotations)?|jvmOptions)`, `spec\.kafka\.config`)
+	section = regexp.MustCompile(anyPath(`service\.(environment|deploy)`, `compose(\.\w+)?`, `listener\.configuration(\.bootstrap|\.brokers(\.\w+)?)?`,
+		`(Kafka|pool|spec)(\..*)?\.(template(\.\w+)?|metadata(\.annotations)?|jvmOptions)`, `spec\.kafka\.config`))
 	// opened has a key for each member. Any other field is one line of a gate.
-	opened = anyPath(`service(\.environment)?|compose|kustomization|Kafka(\.metadata)?|spec(\.kafka)?|pool`, `(listener|spec\.kafka\.authorization)(\..*)?`)
+	opened = regexp.MustCompile(anyPath(`service(\.environment)?|compose|kustomization|Kafka(\.metadata)?|spec(\.kafka)?|pool`, `(listener|spec\.kafka\.authorization)(\..*)?`))
 )
 
 func isLeftOut(path string) bool {

@@ -51,7 +51,7 @@ func writtenVariables(variables map[string]container.Variable) container.Written
 // BeforeInterpolation returns the text of the variable that sets a config in a Compose file, or "".
 func (f *File) BeforeInterpolation(key string) string {
 	environment, _ := f.written.Fields["environment"].(map[string]any)
-	text, _ := environment[f.Settings[key].variable].(string)
+	text, _ := environment[f.variableOf[key]].(string)
 	return text
 }
 
@@ -65,9 +65,9 @@ func (f *File) composeFields() map[string]*Field {
 	}
 	add("service", f.written.Fields, f.written.Places)
 	add("compose", f.ownDefinitions(), f.definitions.Places)
-	for key, s := range f.Settings {
-		if key == anyImageKey(s.variable) || key == "cluster.id" { // any other variable does more than set its key
-			delete(all, "service.environment."+s.variable)
+	for key, variable := range f.variableOf {
+		if key == anyImageKey(variable) { // any other variable does more than set its key
+			delete(all, "service.environment."+variable)
 		}
 	}
 	if f.Container == nil {

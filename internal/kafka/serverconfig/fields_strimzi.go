@@ -33,11 +33,11 @@ func strimziFields(resource kubefile.Node, all nodePools, o Options) (map[string
 	withoutSettings(kafka)
 	r.add("spec", "spec", resource.Get("spec"), spec)
 	r.addListeners(resource.Get("spec", "kafka", "listeners"))
-	for _, pool := range all.pools {
+	for _, pool := range all {
 		r.addPool(pool, kafka)
 	}
 	if !o.WithoutPools {
-		r.addKustomization(append([]kubefile.Node{resource}, all.pools...), o.Check)
+		r.addKustomization(append([]kubefile.Node{resource}, all...), o.Check)
 	}
 	return r.found, r.err
 }

@@ -143,14 +143,14 @@ func jvmVariables() []string {
 // jvmOption is an option of a JVM's command line, with the variable that has it.
 type jvmOption struct {
 	text string
-	in   container.Variable
+	in   *container.Variable
 }
 
 // commandLine returns the options of [jvmVariables].
 func commandLine(variables map[string]container.Variable) (options []jvmOption) {
 	for _, name := range jvmVariables() {
 		for word := range strings.FieldsSeq(variables[name].Value) {
-			options = append(options, jvmOption{text: strings.Trim(word, `"'`), in: variables[name]})
+			options = append(options, jvmOption{text: strings.Trim(word, `"'`), in: new(variables[name])})
 		}
 	}
 	return options
@@ -161,7 +161,7 @@ func (r *Resources) readJVMOptions(variables map[string]container.Variable) {
 	options := commandLine(variables)
 	r.readHeap(options, variables["KAFKA_HEAP_OPTS"])
 	for _, o := range options {
-		r.noteOption(place(o.in), o.text)
+		r.noteOption(place(*o.in), o.text)
 	}
 	var all []string
 	for _, name := range jvmVariables() {
@@ -184,14 +184,14 @@ func (r *Resources) readHeap(options []jvmOption, heapOptions container.Variable
 		// For an empty KAFKA_HEAP_OPTS, Kafka's script has its own sizes, which replace the earlier ones.
 		isReplaced := heapOptions.Value == "" && o.in.Name == "JAVA_TOOL_OPTIONS"
 		if match := heapSizeOption.FindStringSubmatch(o.text); match != nil && !isReplaced {
-			r.heapSizes = append(r.heapSizes, heapSize{option: match[1], size: match[2], where: place(o.in)})
+			r.heapSizes = append(r.heapSizes, heapSize{option: match[1], size: match[2], where: place(*o.in)})
 		}
 		xmx := maxHeapOption.FindStringSubmatch(o.text)
 		share, isShare := strings.CutPrefix(o.text, "-XX:MaxRAMPercentage=")
 		switch {
 		case xmx != nil && isReplaced:
 		case xmx != nil:
-			largest = parseLimit(heapVariable(o.in, o.text, xmx[1]), "512m", units.RAMInBytes)
+			largest = parseLimit(heapVariable(*o.in, o.text, xmx[1]), "512m", units.RAMInBytes)
 		case isShare:
 			percentage = share
 		case strings.HasPrefix(o.text, "-XX:InitialRAMPercentage="): // the largest heap caps it
@@ -204,7 +204,7 @@ func (r *Resources) readHeap(options []jvmOption, heapOptions container.Variable
 		r.setHeapPercent(heapOptions, percentage)
 	}
 	for _, o := range unread {
-		r.checkUnread(place(o.in), o.text)
+		r.checkUnread(place(*o.in), o.text)
 	}
 }
 

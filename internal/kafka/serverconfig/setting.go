@@ -13,6 +13,5 @@ type Setting struct {
 	IsImageDefault bool // no variable sets it: it is a default of Bitnami's image
 	FromDotEnv     bool // the value, or a part of it, is from a Compose project's .env or from an env_file
 
-	variable string // the one of a container that sets it
-	lines    string // see [javaprops.Entry]
+	lines string // see [javaprops.Entry]
 }

@@ -40,7 +40,8 @@ type strimzi struct {
 func readStrimzi(f *File, resource kubefile.Node, pools nodePools, o Options) (*File, error) {
 	f.Settings = map[string]Setting{}
 	s := &strimzi{File: f, compare: o.Compare}
-	if s.read(resource.Checked(&s.err)); s.err != nil {
+	s.read(resource.Checked(&s.err))
+	if s.err != nil {
 		return nil, s.err
 	}
 	var tooLarge []Refusal

@@ -63,7 +63,7 @@ func parseCluster(name string, parts, beside []kubefile.Resource, o Options) (*F
 	}
 	var pools nodePools
 	if !o.WithoutPools {
-		if pools.pools, err = poolsOf(resource, slices.Concat(parts, beside)); err != nil {
+		if pools, err = poolsOf(resource, slices.Concat(parts, beside)); err != nil {
 			return nil, err
 		}
 	}
@@ -91,14 +91,12 @@ func clustersByName(parts []kubefile.Resource) (map[string][]kubefile.Resource, 
 	return clusters, nil
 }
 
-// nodePools are the node pools that belong to a Kafka resource, or may because of a placeholder.
-type nodePools struct {
-	pools []kubefile.Node // sorted by name
-}
+// nodePools are the node pools that belong to a Kafka resource, or may because of a placeholder, sorted by name.
+type nodePools []kubefile.Node
 
 // poolsOf returns the node pools of a Kafka resource. It is an error if one that may belong to it cannot be read, or if
 // one has different definitions.
-func poolsOf(cluster kubefile.Resource, parts []kubefile.Resource) ([]kubefile.Node, error) {
+func poolsOf(cluster kubefile.Resource, parts []kubefile.Resource) (nodePools, error) {
 	var own, unlabelled []kubefile.Resource
 	for _, pool := range parts {
 		if pool.Kind != kubefile.NodePool || !mayAgree(pool.Namespace(), cluster.Namespace()) {
@@ -123,7 +121,8 @@ func poolsOf(cluster kubefile.Resource, parts []kubefile.Resource) ([]kubefile.N
 		other, isRepeated := first[pool.Name()]
 		switch {
 		case isRepeated && !haveSameSpec(pool, other):
-			return nil, fmt.Errorf("the node pool %.100q is defined twice, at %s and at %s: keep one definition. If one is a patch, %s",
+			return nil, fmt.Errorf("the node pool %.100q is defined twice, at %s and at %s: keep one definition, "+
+				"or give each environment its own directory. If one is a patch, %s",
 				pool.Name(), other.Place(), pool.Place(), kubefile.AdviceRender)
 		case isRepeated, i >= len(own):
 			continue
@@ -155,8 +154,8 @@ func haveSameSpec(a, b kubefile.Resource) bool {
 }
 
 // brokerSpecs returns the specs of the pools that have brokers. Lookups in them store their first mistake in *err.
-func (all nodePools) brokerSpecs(err *error) (specs []kubefile.Node) {
-	for _, pool := range all.pools {
+func (all nodePools) brokerSpecs(err *error) (specs []kubefile.Node) { //nolint:gocritic // ptrToRefParam: the lookups write to the caller's variable
+	for _, pool := range all {
 		spec := pool.Checked(err).Get("spec")
 		roles := spec.Get("roles").Items()
 		if onlyControllers := len(roles) == 1 && roles[0].Text() == "controller"; !onlyControllers {

@@ -29,7 +29,7 @@ func namesSecret(name string) bool {
 const oneWord = `(\\"[^"]*"|"([^"\\]|\\.)*"|'[^']*'|\S)\S*`
 
 var (
-	pemBlock = regexp.MustCompile(`(?s)-----BEGIN .*?(-----END [\w ]*-----|\z)`)
+	pemBlock = regexp.MustCompile(`(?s)-{5}BEGIN .*?(-{5}END [\w ]*-{5}|\z)`)
 	urlLogin = regexp.MustCompile(`://[^\s/]+@`)
 	// introduction matches what may stand before a secret. It captures an option, a name that is assigned, or a scheme of
 	// HTTP's authorization.

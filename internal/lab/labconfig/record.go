@@ -113,7 +113,8 @@ func memberEntries(n *topology.Node, member *serverconfig.File, first map[string
 			lacked = append(lacked, key)
 		}
 	}
-	if slices.Sort(lacked); len(lacked) > 0 {
+	slices.Sort(lacked)
+	if len(lacked) > 0 {
 		place := cmp.Or(all["service.image"].Place, member.Name)
 		entries[prefix+"without"] = Entry{Key: prefix + "without", Value: strings.Join(lacked, ","), Place: place}
 	}

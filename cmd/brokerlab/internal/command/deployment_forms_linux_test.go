@@ -62,13 +62,13 @@ func yamlAsJSON(t *testing.T, text string) string {
 // deploymentForms writes deployedResources in each form, and returns the path of each.
 func deploymentForms(t *testing.T) map[string]string {
 	t.Helper()
-	var objects, files []string
-	yamlList := "apiVersion: v1\nkind: List\nitems:\n"
+	var objects, files, items []string
 	for i, text := range deployedResources {
 		objects = append(objects, yamlAsJSON(t, text))
 		files = append(files, fmt.Sprint(len(deployedResources)-i, ".yaml"), text)
-		yamlList += "- " + strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n  ") + "\n"
+		items = append(items, "- "+strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n  ")+"\n")
 	}
+	yamlList := "apiVersion: v1\nkind: List\nitems:\n" + strings.Join(items, "")
 	list := func(items ...string) string {
 		return `{"apiVersion":"v1","kind":"List","items":[` + strings.Join(items, ",") + "]}"
 	}

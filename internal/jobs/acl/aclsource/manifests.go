@@ -30,7 +30,7 @@ type kubernetes struct {
 
 // resource is a Kubernetes resource.
 type resource struct {
-	kubefile.Resource
+	*kubefile.Resource
 
 	file *input
 }
@@ -48,7 +48,7 @@ func (r *reader) loadACLs(in *input, format aclfile.Format) (*aclfile.File, erro
 	var users []kafkaUser
 	var others []resource
 	r.set.Visit = func(found kubefile.Resource) {
-		if res := (resource{found, in}); res.Kind == "KafkaUser" {
+		if res := (resource{&found, in}); res.Kind == "KafkaUser" {
 			users = append(users, kafkaUserOf(res))
 		} else {
 			others = append(others, res)
@@ -75,7 +75,7 @@ func (r *reader) loadACLs(in *input, format aclfile.Format) (*aclfile.File, erro
 func (r *reader) addClusterParts(in *input, resources []resource, isWhole bool) {
 	for _, res := range resources {
 		if res.IsClusterPart() {
-			in.clusterParts = append(in.clusterParts, res.Resource)
+			in.clusterParts = append(in.clusterParts, *res.Resource)
 		}
 	}
 	if !isWhole || slices.ContainsFunc(in.clusterParts, kubefile.Resource.IsTemplate) {

@@ -318,6 +318,7 @@ func gateWithPassword(t *testing.T, options string) *gate {
 }
 
 func TestAStatedPasswordIsTestedUnlessItsOwnEntryHasAVariable(t *testing.T) {
+	t.Parallel()
 	for options, status := range map[string]int{
 		`user_app="first-secret" user_ops="${OPS}"`: 0,
 		`user_app="first-${APP}" user_ops="MARKER"`: 0,

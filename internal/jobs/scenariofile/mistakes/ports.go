@@ -41,7 +41,7 @@ func (c *checker) clientListeners() []string {
 // advertisedLoopbackPort returns the port that a listener advertises with a loopback host, or "".
 func (c *checker) advertisedLoopbackPort(listener string) string {
 	for _, entry := range c.list(advertisedKey) {
-		if m := endpoint.FindStringSubmatch(entry); m != nil && m[1] == listener && m[2] != "" {
+		if m := endpoint.FindStringSubmatch(entry); len(m) > 0 && m[1] == listener && m[2] != "" {
 			return m[3]
 		}
 	}
@@ -50,10 +50,11 @@ func (c *checker) advertisedLoopbackPort(listener string) string {
 
 // checkPorts finds a listener that contradicts the ports which its Compose service publishes.
 func (c *checker) checkPorts() {
-	allPorts := ""
+	var ports []string
 	for i := range c.file.Project {
-		allPorts += "," + portsOf(&c.file.Project[i])
+		ports = append(ports, portsOf(&c.file.Project[i]))
 	}
+	allPorts := strings.Join(ports, ",")
 	if serverconfig.HasPlaceholder(allPorts) || !hasOwnNetwork(c.file.Container) {
 		return
 	}
