@@ -62,11 +62,7 @@ func parseCompose(name, text string, o Options) (*File, error) {
 	f.Services = brokers
 	f.Container = service
 	f.Project = services
-	f.members = membersOf(service, services)
-	f.written = service.AsWritten
-	f.definitions = project.Written
-	f.LacksSettings = service.AbsentEnvFile != ""
-	f.LacksEnvFile = !project.HasDotEnv
+	f.addCluster(project, o)
 	f.brokers = countServices(service, services)
 	return f, nil
 }

@@ -40,7 +40,7 @@ func (f *File) logDirs() Setting {
 // UnusedDataVolume returns the container's path of a volume that holds the image's data directory, if Kafka's log
 // directories are in no volume. It returns "" if that is not so or not known. logDirs may be a default.
 func (f *File) UnusedDataVolume() (volume string, logDirs Setting) {
-	if f.Container == nil || !f.IsComplete() {
+	if f.Container == nil || !f.IsComplete() || f.written.Fields["volumes_from"] != nil {
 		return "", Setting{}
 	}
 	data, _ := imageDirectories(f.Container.Image.Value)

@@ -11,9 +11,10 @@ import (
 const (
 	HeapKey    = "heap"
 	NofileKey  = "nofile"
+	MemoryKey  = "memory"
 	BrokersKey = "brokers"
 	QuotasKey  = kafkaPrefix + "quotas"
-	// ServicesKey lists the Compose services of a cluster, and ReleaseKey has the release of an image with a variable.
+	// ServicesKey lists the Compose services of a cluster, and ReleaseKey has the tag of an image with a variable.
 	ServicesKey = "services"
 	ReleaseKey  = "release"
 )
@@ -26,8 +27,8 @@ type Deployment struct {
 
 	// FieldsErr says why [File.Fields] lacks a part of the deployment.
 	FieldsErr error
-	// LacksEnvFile is set if the Compose project has no .env here, and LacksSettings if the service lacks an optional
-	// env_file. Another machine may have them.
+	// LacksEnvFile is set if the Compose project has no .env here, and LacksSettings if a service of the cluster lacks an
+	// optional env_file. Another machine may have them.
 	LacksEnvFile, LacksSettings bool
 
 	variableOf  map[string]string    // by config: the variable that sets it

@@ -1,16 +1,10 @@
 package serverconfig
 
 import (
-	"cmp"
 	"maps"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-
-	"github.com/brokerlab/brokerlab/internal/kafka/jaas"
-	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
-	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 )
 
 // Field is a part of a deployment that is no broker config.
@@ -31,44 +25,22 @@ const (
 	poolPrefix  = "KafkaNodePool."
 )
 
-var fieldKey = regexp.MustCompile(`\A((service|services|compose|spec|Kafka|KafkaNodePool|kustomization)\.|plain-users|(heap|nofile|brokers|services|release)\z)`)
+var fieldKey = regexp.MustCompile(`\A((service|services|compose|spec|Kafka|KafkaNodePool|kustomization)\.|plain-users|login-user|(heap|nofile|memory|brokers|services|release|variables)\z)`)
 
 // IsFieldKey reports whether a key has the form of those of [File.Fields].
 func IsFieldKey(key string) bool { return fieldKey.MatchString(key) }
 
 // Fields returns what a gate records beside the Settings: everything else of the Compose service and of the definitions
-// that its cluster uses, or of the Kafka resource and its pools, less [leftOut]. It adds what follows from those: the
-// heap, the limit of descriptors, the number of brokers and the PLAIN users.
+// that its cluster uses, or of the Kafka resource and its pools, less [leftOut]. It adds the fields that are derived.
 func (f *File) Fields() map[string]*Field {
 	all := f.composeFields()
 	maps.Copy(all, f.fields)
-	nofile := f.limitSetting(f.resources.Descriptors, strconv.FormatInt(f.resources.Descriptors.Value, 10))
-	for key, s := range map[string]Setting{HeapKey: f.heap(), NofileKey: nofile, BrokersKey: f.brokers} {
+	for key, s := range f.derivedFields() {
 		if s.Value != "" {
 			all[key] = &Field{Setting: s}
 		}
 	}
-	for key, s := range f.Settings {
-		if listener, name, _ := kafkaconfig.SplitListener(key); name == "plain.sasl.jaas.config" {
-			users := Setting{Where: s.Where, FromDotEnv: s.FromDotEnv}
-			users.Value = cmp.Or(plainUserNames(s.Value), plainUserNames(s.Template), container.Placeholder)
-			if s.Template != "" {
-				users.Template = cmp.Or(plainUserNames(s.Template), container.Placeholder)
-			}
-			all[strings.TrimSuffix("plain-users."+listener, ".")] = &Field{Setting: users}
-		}
-	}
 	return all
-}
-
-// plainUserNames lists the users of a JAAS config, whose passwords or further options may be variables without quotes.
-// It returns "" if the config is not valid.
-func plainUserNames(config string) string {
-	modules, err := jaas.Parse(strings.NewReplacer("="+container.Placeholder, "=x", " "+container.Placeholder, "").Replace(config))
-	if err != nil || config == "" {
-		return ""
-	}
-	return cmp.Or(strings.Join(slices.Sorted(maps.Keys(jaas.PlainUsers(modules))), ","), "none")
 }
 
 // anyPath returns the pattern for a whole [Field.Path].
@@ -78,7 +50,7 @@ func anyPath(patterns ...string) string { return `\A(` + strings.Join(patterns, 
 var leftOut = regexp.MustCompile(anyPath(
 	// Logs and metrics only leave the broker.
 	`service\.logging`, `spec\.(kafka|zookeeper|cruiseControl|entityOperator\.\w+)\.(logging|metrics|metricsConfig|jvmOptions\.gcLoggingEnabled)`,
-	`pool\.jvmOptions\.gcLoggingEnabled`, `spec\.(kafkaExporter|extraMetrics)`,
+	`pool\.jvmOptions\.gcLoggingEnabled`, `spec\.(kafkaExporter|extraMetrics)`, `.*\.annotations\.prometheus\.io/.*`,
 	`service\.environment\.(KAFKA_(TOOLS_)?LOG4J_(ROOT_LOGLEVEL|LOGLEVEL|LOGGERS)|KAFKA_JMX_HOSTNAME|BITNAMI_DEBUG)`,
 	// Labels describe a resource. The one that names a pool's cluster decides whether the pool is recorded.
 	`(service(\.deploy)?|compose\.(volumes|networks|configs|secrets)\.[^.]+)\.labels`,

@@ -2,7 +2,9 @@ package serverconfig
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -27,6 +29,51 @@ func (f *File) Members() []*File {
 		files = append(files, member)
 	}
 	return files
+}
+
+// addCluster adds what a Compose project says about the cluster of the service that was read.
+func (f *File) addCluster(project *container.Compose, o Options) {
+	f.members = membersOf(f.Container, project.Services)
+	f.written = f.Container.AsWritten
+	f.definitions = project.Written
+	f.LacksEnvFile = !project.HasDotEnv
+	f.LacksSettings = f.Container.AbsentEnvFile != ""
+	for _, s := range f.members {
+		f.LacksSettings = f.LacksSettings || s.AbsentEnvFile != ""
+		f.FieldsErr = cmp.Or(f.FieldsErr, s.Err)
+	}
+	if isForLab := !o.Compare && !o.Local; isForLab {
+		f.FieldsErr = cmp.Or(f.FieldsErr, f.checkIncluded(project, o.Dir, o.Check, map[string]bool{}))
+	}
+}
+
+// checkIncluded returns an error if a file that a project includes may have a node of the cluster.
+func (f *File) checkIncluded(project *container.Compose, dir string, check func(string) error, seen map[string]bool) error {
+	const advice = "use the output of docker compose config, which merges included files"
+	for _, path := range project.Included() {
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(dir, path)
+		}
+		if seen[path] {
+			continue
+		}
+		seen[path] = true
+		text, err := readIfPresent(path, check)
+		if err != nil || text == "" {
+			return fmt.Errorf("%s is included, and cannot be read here: %s", path, advice)
+		}
+		included, err := container.ParseCompose(path, filepath.Dir(path), text, nil, check)
+		if err != nil {
+			return err
+		}
+		if nodes := membersOf(f.Container, included.Services); len(nodes) > 0 {
+			return fmt.Errorf("%s has the Kafka node %s: %s", path, nodes[0].Name, advice)
+		}
+		if err = f.checkIncluded(included, filepath.Dir(path), check, seen); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // ClusterServices returns the name of the broker that was read, and then those of [File.Members].
@@ -69,14 +116,6 @@ func (f *File) composeFields() map[string]*Field {
 		if key == anyImageKey(variable) { // any other variable does more than set its key
 			delete(all, "service.environment."+variable)
 		}
-	}
-	if f.Container == nil {
-		return all
-	}
-	image := f.Container.Image
-	if image.Template != "" {
-		release := cmp.Or(f.Release.Version, container.Placeholder)
-		all[ReleaseKey] = &Field{Setting: Setting{Value: release, Where: place(image), FromDotEnv: image.FromDotEnv, Template: container.Placeholder}}
 	}
 	if f.Project != nil { // a member has none
 		names := strings.Join(f.ClusterServices(), ",")

@@ -24,8 +24,9 @@ type fieldReader struct {
 	err          error
 }
 
-// strimziFields returns the [File.Fields] of a Kafka resource and its pools. The error says why some are missing.
-func strimziFields(resource kubefile.Node, all nodePools, o Options) (map[string]*Field, error) {
+// strimziFields returns the [File.Fields] of a Kafka resource and its pools, which were found from a named file or
+// directory. The error says why some are missing.
+func strimziFields(named string, resource kubefile.Node, all nodePools, o Options) (map[string]*Field, error) {
 	r := &fieldReader{found: map[string]*Field{}}
 	r.add("Kafka", "Kafka", resource, r.members("Kafka", resource, "kind", "spec"))
 	spec := r.members("spec", resource.Get("spec"))
@@ -37,7 +38,7 @@ func strimziFields(resource kubefile.Node, all nodePools, o Options) (map[string
 		r.addPool(pool, kafka)
 	}
 	if !o.WithoutPools {
-		r.addKustomization(append([]kubefile.Node{resource}, all...), o.Check)
+		r.addKustomizations(named, append([]kubefile.Node{resource}, all...), o.Check)
 	}
 	return r.found, r.err
 }

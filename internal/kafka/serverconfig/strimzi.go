@@ -47,7 +47,7 @@ func readStrimzi(f *File, resource kubefile.Node, pools nodePools, o Options) (*
 	var tooLarge []Refusal
 	s.resources, tooLarge = strimziResources(resource, pools)
 	s.brokers = countReplicas(resource, pools)
-	s.fields, s.FieldsErr = strimziFields(resource, pools, o)
+	s.fields, s.FieldsErr = strimziFields(f.Name, resource, pools, o)
 	s.refusals = slices.Concat(s.refusals, strimziHeapRefusals(resource, pools), tooLarge)
 	s.dropEmptyEntries()
 	return s.File, nil

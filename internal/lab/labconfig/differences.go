@@ -93,32 +93,22 @@ func compare(n *topology.Node, record []Entry) (differences Differences, unchang
 	_, hasServices := before[serverconfig.ServicesKey]
 	lacksServices := file.Container != nil && !hasServices
 	for _, e := range record {
-		if lacksServices && e.IsFromEnvFile {
-			e.template = ""
-		}
-		switch old, wasThere := before[e.Key]; {
-		case !wasThere && e.isDefault, wasThere && e.matches(old), wasThere && e.matches(digest(old)):
+		old, wasThere := before[e.Key]
+		isUnchosen := lacksServices && e.IsFromEnvFile && strings.Contains(old, container.PlaceholderStart)
+		isAccepted := wasThere && (e.matches(old) || e.matches(digest(old)))
+		switch {
+		case isUnchosen:
+			differences = append(differences, Difference{Key: e.Key, Change: Changed, Place: e.Place, Old: old, New: e.Value, hint: e.hintOfEnvFile()})
+		case isAccepted, !wasThere && e.isDefault:
 			unchanged = append(unchanged, e)
 		case !wasThere:
-			differences = append(differences, Difference{Key: e.Key, Change: Added, Place: e.Place, New: e.Value})
+			differences = append(differences, Difference{Key: e.Key, Change: Added, Place: e.Place, New: e.Value, hint: e.hintOfEnvFile()})
 		default:
 			differences = append(differences, e.changeFrom(old, file))
 		}
 		delete(before, e.Key)
 	}
-	for key, old := range before {
-		d := Difference{Key: key, Change: Removed, Place: fileAndLine(accepted.Positions[key]), Old: old}
-		mayBeInAbsentFile := file.LacksSettings && mayBeFromEnvFile(key)
-		switch {
-		case mayBeInAbsentFile && accepted.Values[key] == container.Placeholder, file.IsDefault(key, old):
-			continue
-		case mayBeInAbsentFile:
-			d.Change = Changed
-			d.New = container.Placeholder
-			d.hint = "an optional env_file is missing here; if it does not set this key, only delete the line"
-		}
-		differences = append(differences, d)
-	}
+	differences = append(differences, removals(n, record, before)...)
 	indent := indentOf(accepted)
 	for i := range differences {
 		d := &differences[i]
@@ -139,6 +129,27 @@ func compare(n *topology.Node, record []Entry) (differences Differences, unchang
 	return differences, unchanged
 }
 
+// removals returns the differences for the accepted values that a record lacks.
+func removals(n *topology.Node, record []Entry, lacked map[string]string) (differences Differences) {
+	accepted, file := sourceOf(n).Accepted, FileOf(n)
+	hasVariables := slices.ContainsFunc(record, func(e Entry) bool { return e.template != "" || strings.Contains(e.Value, "$") })
+	for key, old := range lacked {
+		d := Difference{Key: key, Change: Removed, Place: fileAndLine(accepted.Positions[key]), Old: old}
+		mayBeInEnvFile := file.LacksSettings && mayBeFromEnvFile(key)
+		mayNeedDotEnv := file.LacksEnvFile && hasVariables && isUnknownNumber(key, container.Placeholder)
+		switch written := accepted.Values[key]; {
+		case mayBeInEnvFile && written == container.Placeholder, isUnknownNumber(key, written), file.IsDefault(key, old):
+			continue
+		case mayBeInEnvFile, mayNeedDotEnv:
+			d.Change = Changed
+			d.New = container.Placeholder
+			d.hint = "an environment file is missing here; if this key does not depend on it, only delete the line"
+		}
+		differences = append(differences, d)
+	}
+	return differences
+}
+
 // acceptedValues returns the values of an "accepted" in the form of a record, however they are spelled.
 func acceptedValues(accepted *topology.Accepted) map[string]string {
 	values := map[string]string{}
@@ -157,8 +168,17 @@ func acceptedValues(accepted *topology.Accepted) map[string]string {
 // mayBeFromEnvFile reports whether a key of a record is a config or a variable, or follows from one.
 func mayBeFromEnvFile(key string) bool {
 	key = memberOfKey.ReplaceAllString(key, "")
-	isVariable := strings.Contains(key, "environment.") || key == serverconfig.HeapKey || strings.HasPrefix(key, "plain-users")
-	return isVariable || strings.Contains(key, ".") && !serverconfig.IsFieldKey(key) || key == "listeners"
+	isVariable := strings.Contains(key, "environment.")
+	followsFromOne := key == serverconfig.HeapKey || strings.HasPrefix(key, "plain-users") || strings.HasPrefix(key, "login-user")
+	isConfig := propertyName.MatchString(key) && !serverconfig.IsFieldKey(key)
+	return isVariable || followsFromOne || isConfig || key == "listeners"
+}
+
+func (e *Entry) hintOfEnvFile() string {
+	if !e.IsFromEnvFile {
+		return ""
+	}
+	return fmt.Sprintf("it uses .env or an env_file; if that is private, accept %q, which compares none of its values", e.template)
 }
 
 // changeFrom returns the difference from an accepted value. It offers ${...} for the variables if that value had it,
@@ -166,10 +186,12 @@ func mayBeFromEnvFile(key string) bool {
 func (e *Entry) changeFrom(old string, file *serverconfig.File) Difference {
 	d := Difference{Key: e.Key, Change: Changed, Place: e.Place, Old: old, New: e.Value}
 	switch hadVariables := strings.Contains(old, container.PlaceholderStart); {
-	case e.template == "":
+	case !strings.Contains(e.template, container.PlaceholderStart):
 	case hadVariables && e.IsFromEnvFile:
 		d.New = e.template
-	case !e.IsFromEnvFile && file.LacksEnvFile:
+	case e.IsFromEnvFile:
+		d.hint = e.hintOfEnvFile()
+	case file.LacksEnvFile:
 		d.New = e.template
 		d.hint = "there is no .env here; ${...} accepts whatever it gives"
 	}

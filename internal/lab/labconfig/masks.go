@@ -12,9 +12,9 @@ const mask = "***"
 // These patterns match a name in lower case, with a space around each of its words.
 var (
 	secretWord = regexp.MustCompile(`passw|passphrase|secret|credential|token|license|apikey|jaas config|user info|` +
-		` (creds|pass|pw|pwd|pin|psk|(src|dest)?(store|key)pass|pass(in|out)) |( auth| authorization|\w key) \z`)
+		` (creds|(pg)?pass|pw|pwd|pin|psk|(src|dest)?(store|key)pass|pass(in|out)) |( auth| authorization| digest|\w key) \z`)
 	// aboutSecret ends the name of a value that only locates or configures a secret.
-	aboutSecret = regexp.MustCompile(` (file|filename|path|location|dir|name|type|ur[il]|class|ms|seconds|prefix|claim|mechanisms?|topology key) \z`)
+	aboutSecret = regexp.MustCompile(` (file|filename|path|location|dir|name|type|ur[il]|class|ms|seconds|prefix|claim|mechanisms?|topology key|client auth) \z`)
 	wordBorder  = regexp.MustCompile(`([a-z0-9])([A-Z])|[^a-zA-Z0-9]+`)
 )
 
@@ -30,11 +30,15 @@ const oneWord = `(\\"[^"]*"|"([^"\\]|\\.)*"|'[^']*'|\S)\S*`
 
 var (
 	pemBlock = regexp.MustCompile(`(?s)-{5}BEGIN .*?(-{5}END [\w ]*-{5}|\z)`)
-	urlLogin = regexp.MustCompile(`://[^\s/]+@`)
+	urlLogin = regexp.MustCompile(`://([^\s/]+|[^\s/:]+:[^\s@]+)@`)
 	// introduction matches what may stand before a secret. It captures an option, a name that is assigned, or a scheme of
 	// HTTP's authorization.
 	introduction = regexp.MustCompile(`(?:\A|\s)(-[\w.-]+)[ \t]+|([\w.-]+)\\?["']?[ \t]*[=:][ \t]*|\b(Bearer|Basic)[ \t]+`)
 	firstWord    = regexp.MustCompile(`\A((Bearer|Basic) +)?` + oneWord)
+	// nextPart matches the start of another command or option inside a word.
+	nextPart = regexp.MustCompile(`[;&|,]+[A-Za-z_][\w.]*=[^=]|&&|;/`)
+	// userEntry matches an entry of a list of users that has a password.
+	userEntry = regexp.MustCompile(`([\w.@-]+[:=])[^\s,;]+`)
 	// noSecret matches the words that follow a secret's name without being its value: a port or a path after a colon.
 	noSecret = regexp.MustCompile(`\A\w+:(\d{1,5}([/,\s]|\z)|/)`)
 	// echoed captures a word that a shell writes to a file or a command, and that file or command.
@@ -53,7 +57,7 @@ func masked(text string) string {
 			return kept.String() + text
 		}
 		group := func(n int) string { return text[max(at[2*n], 0):max(at[2*n+1], 0)] }
-		word := firstWord.FindString(text[at[1]:])
+		word := leadingWord(text[at[1]:])
 		isAssigned := namesSecret(group(2)) && !noSecret.MatchString("x"+text[at[1]-1:])
 		isSecret := isAssigned || group(3) != "" || isSecretArgument(group(1), word)
 		end := at[1]
@@ -67,6 +71,28 @@ func masked(text string) string {
 			text = text[len(word):]
 		}
 	}
+}
+
+// leadingWord returns the word at the start of a text. Outside quotes, it ends before another command or option.
+func leadingWord(text string) string {
+	m := firstWord.FindStringSubmatchIndex(text)
+	if len(m) == 0 {
+		return ""
+	}
+	endOfQuotes, end := m[7], m[1]
+	if next := nextPart.FindStringIndex(text[endOfQuotes:end]); len(next) > 0 {
+		end = endOfQuotes + next[0]
+	}
+	return text[:end]
+}
+
+// maskedValue is [masked] for the value of a name. A list of users may have their passwords.
+func maskedValue(name, text string) string {
+	name = strings.ToLower(name)
+	if strings.HasSuffix(name, "users") && !strings.Contains(name, "super") {
+		text = userEntry.ReplaceAllString(text, "${1}"+mask)
+	}
+	return masked(text)
 }
 
 func maskedEcho(command string) string {

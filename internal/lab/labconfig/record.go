@@ -6,7 +6,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/brokerlab/brokerlab/internal/kafka/javaprops"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig/keyclass"
 	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/kafka/serverconfig/container"
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
@@ -22,12 +26,19 @@ type Entry struct {
 	// IsFromEnvFile is set if Value has a part of a Compose project's .env or of an env_file.
 	IsFromEnvFile bool
 
-	template  string // the value with its variables not replaced, or "" if it has none
-	isDefault bool   // the broker is the same without the key
+	template        string // the value with its variables not replaced, or "" if it has none
+	isOnlyInEnvFile bool   // an env_file sets the key, so another machine may lack it
+	isDefault       bool   // the broker is the same without the key
 }
 
 func (e *Entry) matches(accepted string) bool {
-	return accepted == Any || accepted == e.Value || e.template != "" && accepted == e.template
+	acceptsVariables := e.template != "" && accepted == e.template
+	return accepted == Any || accepted == e.Value || acceptsVariables || isUnknownNumber(e.Key, accepted)
+}
+
+// isUnknownNumber reports whether a derived number is accepted as ${...}. Without its variables, it may have no entry.
+func isUnknownNumber(key, accepted string) bool {
+	return accepted == container.Placeholder && serverconfig.IsDerivedNumber(memberOfKey.ReplaceAllString(key, ""))
 }
 
 // FileOf returns the config-file of a node as it was read, or nil if the node has none.
@@ -59,6 +70,7 @@ func entriesOf(file *serverconfig.File) map[string]Entry {
 		e := Entry{Key: key, Value: field.Value, Place: field.Where, IsFromEnvFile: field.FromDotEnv, template: field.Template}
 		if field.Written != nil {
 			e.Value = recordedField(field)
+			e.isOnlyInEnvFile = field.Written == container.Placeholder
 		} else if len(e.Value) > maxRecordedBytes {
 			e.Value = digest(e.Value)
 		}
@@ -70,11 +82,16 @@ func entriesOf(file *serverconfig.File) map[string]Entry {
 // settingEntry makes the entry of a config. An environment file may be private, so only Kafka's own configs show its values.
 func settingEntry(file *serverconfig.File, key string) Entry {
 	s := file.Settings[key]
-	if written := file.BeforeInterpolation(key); usesSecretVariable(written) {
+	written := file.BeforeInterpolation(key)
+	config, isKafkas := kafkaconfig.Resolve(key)
+	isClientSetting := isKafkas && keyclass.Of(key).Class() == keyclass.Clients
+	isInvalid := s.Unknown == "" && config.Check(javaprops.Trim(s.Value)) != nil
+	if mayBeSecret := !isClientSetting || isInvalid; mayBeSecret && usesSecretVariable(written) {
 		return Entry{Key: recordedKey(key), Value: recordedValue(key, masked(written)), Place: s.Where}
 	}
 	e := Entry{Key: recordedKey(key), Value: recordedValue(key, cmp.Or(s.InContainer, s.Value)), Place: s.Where}
 	e.template = recordedValue(key, s.Template)
+	e.isOnlyInEnvFile = written == container.Placeholder
 	if s.FromDotEnv && !isKnownKey(key) {
 		e.Value = e.template
 	}
@@ -84,6 +101,9 @@ func settingEntry(file *serverconfig.File, key string) Entry {
 
 // memberPrefix begins the keys of another node of the cluster, before its service's name.
 const memberPrefix = serverconfig.ServicesKey + "."
+
+// withoutKey ends the key that lists what another node lacks.
+const withoutKey = "without"
 
 // memberEntries returns where another node of a cluster differs from the entries of the first. One entry lists the keys
 // that it lacks. A key that is under "accepted" keeps its entry, so that a change to the first node's value shows as one.
@@ -108,15 +128,17 @@ func memberEntries(n *topology.Node, member *serverconfig.File, first map[string
 	var lacked []string
 	for key, e := range first {
 		_, has := all[key]
-		isOfCluster := key == serverconfig.BrokersKey || key == serverconfig.ServicesKey || strings.HasPrefix(key, "compose.")
-		if !has && !isOfCluster && !member.IsDefault(key, e.Value) {
+		isFieldOfService := strings.HasPrefix(key, "service.")
+		isWrittenForNode := isFieldOfService || !serverconfig.IsFieldKey(key)
+		isLacked := !has && isWrittenForNode && !e.isOnlyInEnvFile
+		if isLacked && !member.IsDefault(key, e.Value) {
 			lacked = append(lacked, key)
 		}
 	}
 	slices.Sort(lacked)
 	if len(lacked) > 0 {
 		place := cmp.Or(all["service.image"].Place, member.Name)
-		entries[prefix+"without"] = Entry{Key: prefix + "without", Value: strings.Join(lacked, ","), Place: place}
+		entries[prefix+withoutKey] = Entry{Key: prefix + withoutKey, Value: strings.Join(lacked, ","), Place: place}
 	}
 	return entries
 }

@@ -18,10 +18,10 @@ import (
 var plainField = regexp.MustCompile(`\A(` + strings.Join([]string{
 	`service\.(image|hostname|container_name|network_mode|ports|expose|volumes|tmpfs|user|profiles|links|extra_hosts|platform)`,
 	`service\.(ports|volumes|env_file|secrets|configs|depends_on|deploy)\..*`, `service\.networks\.[^.]+\.aliases`,
-	`service\.environment\.KAFKA_(CLIENT|INTER_BROKER|CONTROLLER)_USERS?`,
+	`service\.environment\.(CLUSTER_ID|KAFKA_KRAFT_CLUSTER_ID|KAFKA_(CLIENT|INTER_BROKER|CONTROLLER)_USERS?)`,
 	`compose\.(name|\w+\.[^.]+\.(name|driver|file|driver_opts\.type))`,
 	`kustomization\.(resources|components|namespace|namePrefix|nameSuffix|patches\.(path|target\..*))`,
-	`(Kafka|pool\.head)\.(apiVersion|metadata\.(name|namespace|annotations\.strimzi\.io/(kraft|node-pools)))`,
+	`(Kafka|pool\.head)\.(apiVersion|metadata\.(name|namespace|annotations\.strimzi\.io/.*))`,
 	`(spec\.\w+|pool)\.(version|metadataVersion|image|roles|quotas\.(type|excludedPrincipals)|(storage|rack|resources)\..*)`,
 	`.*\.(watchedNamespace|template\.pod\.(affinity|tolerations|topologySpreadConstraints)\..*|(env|javaSystemProperties)\.name)`,
 	`(listener(\.authentication)?|spec\.kafka\.authorization)\.(type|authorizerClass)`, `listener\.networkPolicyPeers\..*`,
@@ -96,8 +96,9 @@ func nameOfMember(members map[string]any, member, nameOfMapping string) string {
 // is a digest, unless each of its words is harmless.
 func recordedText(path, name, text string) string {
 	isPlain := plainField.MatchString(path)
-	isSelectedLabel := isPlain && strings.Contains(name, "/")                     // such as example.com/token
-	mayAssign := strings.ContainsAny(text, "= ") || strings.Contains(text, "://") // a colon in an image or a volume does not
+	isSelectedLabel := isPlain && strings.Contains(name, "/") // such as example.com/token
+	// A colon in an image or a volume assigns nothing.
+	mayAssign := strings.ContainsAny(text, "= ") || strings.Contains(text, "://") || strings.HasPrefix(path, "service.environment.")
 	switch {
 	case isSwitch(text):
 		return strings.ToLower(text)
@@ -106,11 +107,11 @@ func recordedText(path, name, text string) string {
 	case namesSecret(name) && !isSelectedLabel, isSecret(name):
 		return present
 	case isPlain && mayAssign:
-		return masked(text)
+		return maskedValue(name, text)
 	case isPlain:
 		return text
 	}
-	text = masked(text)
+	text = maskedValue(name, text)
 	if isHarmlessText(name, text) || hasOnlyHarmlessWords(text) {
 		return text
 	}
@@ -120,7 +121,7 @@ func recordedText(path, name, text string) string {
 var (
 	// harmlessWord matches a size, a path, a script, an option without its value, a variable, or a masked secret.
 	harmlessWord = regexp.MustCompile(`\A(` + strings.Join([]string{
-		`(?i:true|false|yes|no|(-Xm[sxn]|-Xss|-)?\d+(\.\d+)*([kmgt]i?b?|m?s|h|%)?)`, `(-javaagent:|\d+:|file:)?\.?/[a-z0-9_./:-]*`,
+		`(?i:true|false|yes|no|none|requested|required|(-Xm[sxn]|-Xss|-)?\d+(\.\d+)*([kmgt]i?b?|m?s|h|%)?)`, `(-javaagent:|\d+:|file:)?\.?/[a-z0-9_./:-]*`,
 		`[a-z0-9._-]+\.(sh|properties|jks|p12|pem)|(ba)?sh|-server|-[a-z]|--[a-z-]+|-XX:[+-]\w+`, `\$\{(\w+|\.\.\.)\}|\$[A-Z_]+`, `(Bearer|Basic|\*\*\*)`,
 	}, "|") + `)\z`)
 	assignedName = regexp.MustCompile(`\A(-XX:|-javaagent:)?[\w./-]+=`)

@@ -47,16 +47,16 @@ func recordedValue(key, value string) string {
 	if !isKnown {
 		judged = securityWord.ReplaceAllString(key, "")
 	}
+	isNamedAsSecret := isSecret(key) || isSecret(serverconfig.MeantKey(key)) || secretName.MatchString(key)
+	mayHideSecret := isFreeText && !isHarmlessText(key, value)
 	switch {
 	case value == "":
 		return ""
 	case isFreeText && isSwitch(value): // whatever its name, as with accessTokenIsJwt
-	case isSecret(key), isSecret(serverconfig.MeantKey(key)), secretName.MatchString(key), mayHoldSecret(judged, value):
+	case isNamedAsSecret, mayHoldSecret(judged, value), mayHideSecret && (namesSecret(key) || urlLogin.MatchString(value)):
 		return present
-	case isFreeText && !isHarmlessText(key, value) && namesSecret(key):
-		return present
-	case isFreeText && !isHarmlessText(key, value):
-		return digest(masked(canonical(key, value)))
+	case mayHideSecret:
+		return digest(maskedValue(key, canonical(key, value)))
 	}
 	if value = canonical(key, value); len(value) > maxRecordedBytes {
 		return digest(value)

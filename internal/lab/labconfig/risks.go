@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 
 	"github.com/brokerlab/brokerlab/internal/base/textfmt"
 	"github.com/brokerlab/brokerlab/internal/kafka/kafkaconfig"
@@ -26,7 +27,8 @@ const (
 var (
 	dataKey = regexp.MustCompile(`retention|cleanup\.policy|unclean|delete\.topic|log\.flush|\.(volumes|tmpfs|storage)\b|` +
 		`\A(brokers|services|release|cluster\.id|compose\.name|Kafka\.metadata\.name(space)?|service\.image|spec\.kafka\.(image|\w*[vV]ersion))\z`)
-	accessKey = regexp.MustCompile(`\A(plain-users|ldap\.|opa\.|spec\.kafka\.listeners\.|service\.(ports|network))|authoriz`)
+	accessKey = regexp.MustCompile(`\A(plain-users|login-user|ldap\.|opa\.|spec\.kafka\.listeners\.|service\.(ports|network))|authoriz`)
+	poolKey   = regexp.MustCompile(`\AKafkaNodePool\.[^.]+\z`)
 	boundKey  = regexp.MustCompile(`\b(max|min)\b|\Assl\.|\.ssl\.`)
 )
 
@@ -66,6 +68,10 @@ func explain(d *Difference, file *serverconfig.File) {
 	switch {
 	case d.Nearest != "":
 		d.hint = "Kafka does not know this key; the nearest is " + d.Nearest
+	case d.Change != Removed && strings.HasSuffix(d.Key, "."+withoutKey):
+		d.hint = "these are the keys of the first broker that this node lacks"
+	case d.Change == Removed && poolKey.MatchString(d.Key):
+		d.hint = "no file has a pool of this name with the cluster's namespace and its label strimzi.io/cluster"
 	case d.Change != Removed || !isKafkas:
 	case hasGeneral: // the key was a listener's
 		d.Default = new(recordedValue(config.Name, general.Value))

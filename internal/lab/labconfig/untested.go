@@ -19,11 +19,12 @@ type Untested struct {
 	// Accepted are the keys that are as "accepted" has them, and Differences the other recorded ones.
 	Accepted    []FileKey   `json:"accepted,omitempty"`
 	Differences Differences `json:"differences,omitempty"`
+	// Uncompared says why a record lacks a part of its deployment.
+	Uncompared []string `json:"uncompared,omitempty"`
 	// UnreadBrokers are the brokers of the files that no node has as its config-service, and that no "accepted" covers.
 	UnreadBrokers []string `json:"unreadBrokers,omitempty"`
 
 	subjects           []string // for the note
-	uncompared         []string // why a record lacks a part of its deployment
 	uncheckedUnapplied unappliedLists
 	uncheckedReplaced  Replacements
 	mistaken           Replacements   // those of them that hide a fault of the file
@@ -77,7 +78,7 @@ func (u *Untested) addRecord(n *topology.Node) {
 		return
 	}
 	if err := FileOf(n).FieldsErr; err != nil {
-		u.uncompared = appendNew(u.uncompared, []string{"a part of the deployment cannot be compared with accepted: " + err.Error()})
+		u.Uncompared = appendNew(u.Uncompared, []string{"a part of the deployment cannot be compared with accepted: " + err.Error()})
 	}
 	differences, unchanged := compare(n, Record(n))
 	for i := range differences {
@@ -156,7 +157,7 @@ func (u *Untested) addUnreadBrokers(lab *topology.Lab, file *serverconfig.File) 
 // UncheckedLines describes the configs that could affect clients, and that are neither tested nor accepted.
 func (u *Untested) UncheckedLines() []string {
 	affecting, _ := u.uncheckedUnapplied.lines()
-	return slices.Concat(affecting, u.UncheckedReplacements(), u.uncompared, u.Differences.Lines())
+	return slices.Concat(affecting, u.UncheckedReplacements(), u.Uncompared, u.Differences.Lines())
 }
 
 // UnappliedOverrides describes the configs that could affect clients and that the lab does not apply, except those of

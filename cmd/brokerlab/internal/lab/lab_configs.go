@@ -44,7 +44,7 @@ func checkBrokers(lab *topology.Lab) (warnings []string, err error) {
 	warnings, err = labconfig.Check(lab)
 	affecting, others := labconfig.Unapplied(lab)
 	untested := labconfig.FindUntested(lab)
-	warnings = slices.Concat(warnings, affecting, untested.UncheckedReplacements(), others)
+	warnings = slices.Concat(warnings, affecting, untested.UncheckedReplacements(), untested.Uncompared, others)
 	if err == nil { // otherwise they would repeat it
 		warnings = append(warnings, mistakes.Find(lab).Lines()...)
 	}

@@ -20,7 +20,7 @@ func (s *Source) loadBroker() (*serverconfig.Config, error) {
 	}
 	first, errFirst := serverconfig.LoadService(s.Properties, several.Brokers[0], s.Overrides)
 	if errFirst != nil {
-		return nil, errors.Join(err, errFirst)
+		return nil, errFirst
 	}
 	for _, name := range several.Brokers[1:] {
 		if !slices.Contains(first.Cluster, name) {

@@ -3,6 +3,8 @@ package gatefile_test
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -84,6 +86,64 @@ func TestAKustomizationThatRenamesPatchesOrDropsAPartOfTheClusterIsADifference(t
 		g.write("kustomization.yaml", text)
 		if got := keysOf(g.plan().Untested.Differences); got != keys {
 			t.Errorf("differences = %q, want %q for:\n%s", got, keys, text)
+		}
+	}
+}
+
+func TestAKustomizationAboveTheResourcesIsCompared(t *testing.T) {
+	t.Parallel()
+	source := t.TempDir()
+	const kustomization = "resources: [cluster/kafka.yaml, cluster/pools.yaml]\n"
+	if err := errors.Join(os.CopyFS(filepath.Join(source, "cluster"), os.DirFS(filepath.Join("testdata", "deployments", "strimzi"))),
+		os.WriteFile(filepath.Join(source, "kustomization.yaml"), []byte(kustomization), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	d := newDeployment(t, source, "cluster/..", "")
+	for text, keys := range map[string]string{
+		changed(kustomization, ", cluster/pools.yaml", ""):                              "kustomization.../.resources",
+		kustomization + "patches: [{target: {kind: Secret}, patch: 'value: MARKER'}]\n": "",
+	} {
+		d.write(filepath.Join("files", "kustomization.yaml"), text)
+		if differences, _ := d.compare(); keysOf(differences) != keys {
+			t.Errorf("differences = %v, want %q for:\n%s", differences, keys, text)
+		}
+	}
+}
+
+func TestANodeThatCannotBeComparedKeepsAGateUnchecked(t *testing.T) {
+	t.Parallel()
+	const including = "include: [more.yaml]\nservices:\n"
+	g := gateWithFile(t, "more.yaml", "services: {db: {image: postgres}}\n", including+member(1)+member(2))
+	for config, included := range map[string]string{
+		including + member(1) + member(2): "services:\n" + member(3),
+		including + member(1) + changed(member(2), "    hostname", "    env_file: absent.env\n    hostname"): "services: {db: {image: postgres}}\n",
+	} {
+		g.write("config", config)
+		g.write("more.yaml", included)
+		g.accept(g.plan().Untested.Differences.Edits())
+		if p := g.plan(); len(p.Untested.Uncompared) != 1 || len(p.Unchecked) != 1 {
+			t.Errorf("unchecked = %q, want one line that no paste clears, for:\n%s", p.Unchecked, config)
+		}
+	}
+}
+
+func TestWhatStandsBesideASecretIsCompared(t *testing.T) {
+	t.Parallel()
+	const command = `command: sh -c "export STORE_PASSWORD=MARKER;HOURS=168 format --add-scram [password=MARKER,name=admin]"`
+	login := changed(healthy, "required ", `required username="app" password="MARKER" `)
+	compose := "services:\n" + service("kafka1", login, command) + "      CLUSTER_ID: abc\n      KAFKA_TLS_CLIENT_AUTH: required\n"
+	g := newGate(t, compose)
+	g.expectNoMarker(g.tryPlan())
+	for _, c := range []struct{ old, replacement, keys string }{
+		{"=168", "=1", "service.command"},
+		{"name=admin", "name=other", "service.command"},
+		{`username=\"app`, `username=\"broker`, "login-user.clients.plain"},
+		{"CLUSTER_ID", "KAFKA_CLUSTER_ID", "service.environment.CLUSTER_ID"},
+		{"AUTH: required", "AUTH: none", "tls.client.auth"},
+		{"MARKER", "MARKER2", ""},
+	} {
+		if got := keysOf(g.differences(changed(compose, c.old, c.replacement))); got != c.keys {
+			t.Errorf("differences after %s = %q, want %q", c.replacement, got, c.keys)
 		}
 	}
 }

@@ -138,7 +138,7 @@ func TestAValueThatTheLabDefaultsIsADifferenceOrUnchecked(t *testing.T) {
 	t.Parallel()
 	g := newGate(t, withZooKeeper)
 	g.write("config", withZooKeeper+"      KAFKA_MESSAGE_MAX_BYTES: ${BYTES}\n")
-	g.expectDifferences("message.max.bytes added >${...}")
+	g.expectDifferences("message.max.bytes added >${...}", "variables added >BYTES")
 	g.removeAccepted()
 	if p := g.plan(); len(p.Unchecked) != 1 {
 		t.Errorf("unchecked = %q without accepted, want the value", p.Unchecked)

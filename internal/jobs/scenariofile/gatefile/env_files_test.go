@@ -85,3 +85,46 @@ func TestAnEnvFileGivesOnlyKafkasConfigsAndMayBeAbsentOnceAccepted(t *testing.T)
 	g.write("k.env", file)
 	g.expectNothingUnchecked()
 }
+
+func TestAVariablesNameHidesNoSettingOfClients(t *testing.T) {
+	t.Parallel()
+	compose := "services:\n" + service("kafka1", edited(healthy, "ssl.client.auth=${SSL_CLIENT_AUTH:-required}",
+		"delegation.token.max.lifetime.ms=${TOKEN_LIFETIME}\nsasl.enabled.mechanisms=${AUTH}"), "mem_limit: ${MEMORY}")
+	compose = changed(compose, "apache/kafka:4.3.0", "example.com/kafka:${TAG}")
+	const file = "TOKEN_LIFETIME=1000000\nAUTH=PLAIN\nTAG=4.1.0\nMEMORY=8g\n"
+	g := gateWithFile(t, ".env", file, compose)
+	for _, c := range []struct{ old, replacement, keys string }{
+		{":-required", ":-none", "ssl.client.auth"},
+		{"=1000000", "=1", "delegation.token.max.lifetime.ms"},
+		{"AUTH=PLAIN", "AUTH=PLAIN,SCRAM-SHA-512", "sasl.enabled.mechanisms"},
+		{"4.1.0", "3.3.0", "release"},
+		{"8g", "300m", "memory"},
+		{"${SSL_CLIENT_AUTH", "${SSL_CLENT_AUTH", "variables"},
+	} {
+		g.write(".env", changed(file, c.old, c.replacement))
+		if got := keysOf(g.differences(changed(compose, c.old, c.replacement))); got != c.keys {
+			t.Errorf("differences after %s = %q, want %q", c.replacement, got, c.keys)
+		}
+	}
+}
+
+func TestOnePasteWithoutAnEnvironmentFileServesBothMachines(t *testing.T) {
+	t.Parallel()
+	withFile := func(id int) string {
+		return changed(member(id), "    hostname", "    env_file: [{path: k.env, required: false}]\n    hostname")
+	}
+	const settings = "FOO=a\nKAFKA_LOG_RETENTION_HOURS=720\nKAFKA_HEAP_OPTS=-Xmx1g\n"
+	for _, c := range []struct{ name, content, services string }{
+		{".env", "HOST=kafka1\n", service("kafka1", edited(healthy, "controller.quorum.voters=1@${HOST}:9093"))},
+		{".env", "HEAP=-Xmx1g\n", service("kafka1", edited(healthy, "heap.opts=${HEAP:-}"))},
+		{"k.env", settings, changed(withFile(1), "  k1:\n", "  kafka1:\n") + member(2) + member(3)},
+		{"k.env", settings, changed(member(1), "  k1:\n", "  kafka1:\n") + withFile(2) + member(3)},
+	} {
+		g := gateWithFile(t, c.name, c.content, "services:\n"+c.services)
+		g.remove(c.name)
+		g.accept(g.plan().Untested.Differences.Edits())
+		g.expectDifferences()
+		g.write(c.name, c.content)
+		g.expectDifferences()
+	}
+}

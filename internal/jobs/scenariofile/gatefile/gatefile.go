@@ -90,7 +90,7 @@ func (d *draft) notes(config *serverconfig.Config, file *serverconfig.File) []st
 	var notes []string
 	if keys := d.keysFromDotEnv(); len(keys) > 0 {
 		notes = append(notes, "accepted has values from .env or an env_file: "+strings.Join(keys, ", ")+
-			". If that file is private, write ${...} in place of each part that it gives")
+			". If that file is private, write ${...} in place of each part that it gives; a change of that part then passes")
 	}
 	for _, e := range d.record {
 		_, isOverridden := d.config.Map()[e.Key]

@@ -214,6 +214,7 @@ var passwordForms = []string{
 	"-Djavax.net.ssl.keyStorePassword=%s", `user_bob="%s x"`, `password=\"%s x\"`, "--password %s", "-storepass '%s x'", "-passin pass:%s",
 	"https://bob:%s@example.com/", "https://example.com/?access_token=%s", "Authorization: Bearer %s", `{"secret": "%s"}`, "curl -u bob:%s",
 	"SCRAM-SHA-256=[name=bob,password=%s]", "echo %s > /etc/kafka/secrets/creds", "export API_KEY=%s", "${DB_PASSWORD:-%s}",
+	"-Dzookeeper.DigestAuthenticationProvider.superDigest=super:%s", "PGPASS=%s",
 	"-----BEGIN PRIVATE KEY-----\n%s\n-----END PRIVATE KEY-----",
 }
 
@@ -223,9 +224,6 @@ func (d *deployment) expectNoTrace(l leaf, form string, plant func(text string))
 	node := *l.node
 	var edits []string
 	for _, password := range []string{"hunter", "MARKER2/+x"} {
-		if strings.Contains(form, "://bob") {
-			password = strings.TrimSuffix(password, "/+x")
-		}
 		plant(fmt.Sprintf(form, password))
 		d.save(l.file)
 		*l.node = node
@@ -249,8 +247,11 @@ func TestNoGateHoldsAPasswordOrItsDigest(t *testing.T) {
 	testDeployments(t, func(d *deployment) {
 		for i, l := range d.leaves() {
 			if l.node.Kind == yaml.MappingNode {
-				name := []string{"password", "API_TOKEN", "clientSecret", "KAFKA_CLIENT_PASSWORDS", "db.pin"}[i%5]
-				d.expectNoTrace(l, "%s", func(text string) { l.node.Content = append(slices.Clip(l.node.Content), scalar(name), scalar(text)) })
+				name, form := []string{"password", "API_TOKEN", "clientSecret", "KAFKA_CLIENT_PASSWORDS", "db.pin"}[i%5], "%s"
+				if strings.HasSuffix(l.path, "k2 environment") {
+					name, form = "SCRAM_USERS", "ann=%[1]s,bob:%[1]s"
+				}
+				d.expectNoTrace(l, form, func(text string) { l.node.Content = append(slices.Clip(l.node.Content), scalar(name), scalar(text)) })
 				continue
 			}
 			forms := passwordForms

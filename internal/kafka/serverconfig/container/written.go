@@ -27,6 +27,25 @@ func (p *project) writtenProject(model map[string]any) Written {
 	return w
 }
 
+// Included returns the paths under the file's "include", as they are written.
+func (c *Compose) Included() (paths []string) {
+	var add func(value any)
+	add = func(value any) {
+		switch value := value.(type) {
+		case string:
+			paths = append(paths, value)
+		case map[string]any:
+			add(value["path"])
+		case []any:
+			for _, item := range value {
+				add(item)
+			}
+		}
+	}
+	add(c.Written.Fields["include"])
+	return paths
+}
+
 func (w Written) add(name string, value any, at Variable) {
 	w.Fields[name] = asText(value)
 	w.Places[name] = fmt.Sprintf("%s:%d", at.File, at.Line)
