@@ -69,8 +69,8 @@ func (f *File) checkIncluded(project *container.Compose, dir string, check func(
 		if nodes := membersOf(f.Container, included.Services); len(nodes) > 0 {
 			return fmt.Errorf("%s has the Kafka node %s: %s", path, nodes[0].Name, advice)
 		}
-		if err = f.checkIncluded(included, filepath.Dir(path), check, seen); err != nil {
-			return err
+		if errBelow := f.checkIncluded(included, filepath.Dir(path), check, seen); errBelow != nil {
+			return errBelow
 		}
 	}
 	return nil

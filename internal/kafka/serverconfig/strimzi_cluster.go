@@ -20,7 +20,7 @@ func ParseDirectory(dir string, o Options) (*File, error) {
 	}
 	if !kubefile.HasKafka(search.Parts) {
 		return nil, fmt.Errorf("%s is a directory without a Strimzi Kafka resource: name the broker's file, such as its "+
-			"server.properties or a Compose file", dir)
+			"server.properties or a Compose file. For a Kustomize overlay, save the output of kustomize build", dir)
 	}
 	f, err := parseCluster(dir, search.Parts, nil, o)
 	if err == nil {

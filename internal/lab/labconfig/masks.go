@@ -23,7 +23,8 @@ func namesSecret(name string) bool {
 	words := strings.ToLower(wordBorder.ReplaceAllString(strings.TrimPrefix(name, "-D"), "$1 $2"))
 	words = " " + strings.TrimSpace(words) + " "
 	isPlainUser := strings.HasPrefix(name, "user_")
-	return isPlainUser || secretWord.MatchString(words) && !aboutSecret.MatchString(words)
+	isSecretItself := secretWord.MatchString(words) && !aboutSecret.MatchString(words)
+	return isPlainUser || isSecretItself
 }
 
 const oneWord = `(\\"[^"]*"|"([^"\\]|\\.)*"|'[^']*'|\S)\S*`

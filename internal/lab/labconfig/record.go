@@ -119,7 +119,9 @@ func memberEntries(n *topology.Node, member *serverconfig.File, first map[string
 		if isName && other.Value == FileOf(n).Service {
 			other.Value = member.Service
 		}
-		isSame := isShared && other.Value == e.Value || !isShared && e.isDefault
+		hasSameValue := isShared && other.Value == e.Value
+		onlyRepeatsDefault := !isShared && e.isDefault
+		isSame := hasSameValue || onlyRepeatsDefault
 		e.isDefault = false
 		if !isSame || isUnderAccepted(n, e.Key) {
 			entries[e.Key] = e

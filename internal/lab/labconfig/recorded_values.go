@@ -49,11 +49,12 @@ func recordedValue(key, value string) string {
 	}
 	isNamedAsSecret := isSecret(key) || isSecret(serverconfig.MeantKey(key)) || secretName.MatchString(key)
 	mayHideSecret := isFreeText && !isHarmlessText(key, value)
+	looksLikeSecret := mayHideSecret && (namesSecret(key) || urlLogin.MatchString(value))
 	switch {
 	case value == "":
 		return ""
 	case isFreeText && isSwitch(value): // whatever its name, as with accessTokenIsJwt
-	case isNamedAsSecret, mayHoldSecret(judged, value), mayHideSecret && (namesSecret(key) || urlLogin.MatchString(value)):
+	case isNamedAsSecret, mayHoldSecret(judged, value), looksLikeSecret:
 		return present
 	case mayHideSecret:
 		return digest(maskedValue(key, canonical(key, value)))
