@@ -37,7 +37,7 @@ func TestALineIsAtItsDefaultOnlyIfItCannotChangeTheBroker(t *testing.T) {
 	f := fileOfText(t, composeOfImage("apache/kafka:4.4.0"))
 	for line, want := range map[string]bool{
 		"auto.create.topics.enable=true":      true,
-		"auto.create.topics.enable= TRUE":     true,
+		"auto.create.topics.enable= TRUE  ":   true,
 		"num.io.threads=+08":                  true,
 		"log.cleaner.min.cleanable.ratio=.50": true,
 		"log.cleanup.policy=delete":           true,
