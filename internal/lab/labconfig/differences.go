@@ -136,9 +136,10 @@ func removals(n *topology.Node, record []Entry, lacked map[string]string) (diffe
 	for key, old := range lacked {
 		d := Difference{Key: key, Change: Removed, Place: fileAndLine(accepted.Positions[key]), Old: old}
 		mayBeInEnvFile := file.LacksSettings && mayBeFromEnvFile(key)
-		mayNeedDotEnv := file.LacksEnvFile && hasVariables && isUnknownNumber(key, container.Placeholder)
-		switch written := accepted.Values[key]; {
-		case mayBeInEnvFile && written == container.Placeholder, isUnknownNumber(key, written), file.IsDefault(key, old):
+		mayNeedDotEnv := file.LacksEnvFile && hasVariables && isDerivedNumber(key)
+		mayBeAbsent := mayBeInEnvFile || isDerivedNumber(key)
+		switch {
+		case mayBeAbsent && accepted.Values[key] == container.Placeholder, file.IsDefault(key, old):
 			continue
 		case mayBeInEnvFile, mayNeedDotEnv:
 			d.Change = Changed
@@ -170,8 +171,9 @@ func mayBeFromEnvFile(key string) bool {
 	key = memberOfKey.ReplaceAllString(key, "")
 	isVariable := strings.Contains(key, "environment.")
 	followsFromOne := key == serverconfig.HeapKey || strings.HasPrefix(key, "plain-users") || strings.HasPrefix(key, "login-user")
-	isConfig := propertyName.MatchString(key) && !serverconfig.IsFieldKey(key)
-	return isVariable || followsFromOne || isConfig || key == "listeners"
+	looksLikeProperty := propertyName.MatchString(key) || key == "listeners"
+	isConfig := looksLikeProperty && !serverconfig.IsFieldKey(key)
+	return isVariable || followsFromOne || isConfig
 }
 
 func (e *Entry) hintOfEnvFile() string {

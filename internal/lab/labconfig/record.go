@@ -32,13 +32,15 @@ type Entry struct {
 }
 
 func (e *Entry) matches(accepted string) bool {
+	acceptsValue := accepted == Any || accepted == e.Value
 	acceptsVariables := e.template != "" && accepted == e.template
-	return accepted == Any || accepted == e.Value || acceptsVariables || isUnknownNumber(e.Key, accepted)
+	acceptsAnyNumber := accepted == container.Placeholder && isDerivedNumber(e.Key)
+	return acceptsValue || acceptsVariables || acceptsAnyNumber
 }
 
-// isUnknownNumber reports whether a derived number is accepted as ${...}. Without its variables, it may have no entry.
-func isUnknownNumber(key, accepted string) bool {
-	return accepted == container.Placeholder && serverconfig.IsDerivedNumber(memberOfKey.ReplaceAllString(key, ""))
+// isDerivedNumber reports whether a key of any node has a derived number. Without its variables, it may have no entry.
+func isDerivedNumber(key string) bool {
+	return serverconfig.IsDerivedNumber(memberOfKey.ReplaceAllString(key, ""))
 }
 
 // FileOf returns the config-file of a node as it was read, or nil if the node has none.

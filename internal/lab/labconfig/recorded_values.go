@@ -38,7 +38,9 @@ func recordedKey(key string) string {
 
 // recordedValue returns a value in the form in which a record holds and compares it.
 func recordedValue(key, value string) string {
-	value = javaprops.Trim(value)
+	if value = javaprops.Trim(value); value == "" {
+		return ""
+	}
 	subject := keyclass.Of(key)
 	isKnown := isKnownKey(key)
 	namesClasses := subject == keyclass.Plugins || subject == keyclass.AccessPlugins
@@ -51,8 +53,6 @@ func recordedValue(key, value string) string {
 	mayHideSecret := isFreeText && !isHarmlessText(key, value)
 	looksLikeSecret := mayHideSecret && (namesSecret(key) || urlLogin.MatchString(value))
 	switch {
-	case value == "":
-		return ""
 	case isFreeText && isSwitch(value): // whatever its name, as with accessTokenIsJwt
 	case isNamedAsSecret, mayHoldSecret(judged, value), looksLikeSecret:
 		return present
