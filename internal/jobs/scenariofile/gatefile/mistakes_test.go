@@ -284,6 +284,7 @@ func TestHealthyServicesAndVolumesHaveNoMistake(t *testing.T) {
 		"no data volume":              changed(writesElsewhere, dataVolume, `"./secrets:/etc/kafka/secrets"`),
 		"an anonymous volume":         changed(writesElsewhere, dataVolume, "/var/lib/kafka/data"),
 		"a second volume":             changed(writesElsewhere, dataVolume, dataVolume+`, {type: bind, source: ./logs, target: /opt}`),
+		"volumes of another service":  changed(writesElsewhere, apacheImage, apacheImage+"\n    volumes_from: [shop]"),
 		"a volume from a variable":    changed(writesElsewhere, dataVolume, dataVolume+`, "${MORE}"`),
 		"a directory from a variable": changed(writesElsewhere, "/opt/logs", "/${LOGS}"),
 		"one of two directories":      changed(writesElsewhere, "/opt/logs", "/opt/logs,/var/lib/kafka/data/b"),
